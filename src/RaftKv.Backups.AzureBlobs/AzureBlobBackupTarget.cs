@@ -10,7 +10,7 @@ namespace RaftKv.Backups.AzureBlobs;
 /// </remarks>
 public static class AzureBlobBackupTarget
 {
-    private const string ConnectionVariable = "AZURE_STORAGE_CONNECTION_STRING";
+    private const string ConnectionStringVariable = "AZURE_STORAGE_CONNECTION_STRING";
 
     /// <summary>Creates a target that uses your own client. It sends no request yet.</summary>
     /// <param name="container">The client of an existing container.</param>
@@ -19,7 +19,7 @@ public static class AzureBlobBackupTarget
     {
         ArgumentNullException.ThrowIfNull(container);
         ArgumentNullException.ThrowIfNull(prefix);
-        return new BlobContainer(container, prefix);
+        return new BlobContainerTarget(container, prefix);
     }
 
     /// <summary>Creates a target from a URL. It sends no request yet.</summary>
@@ -35,7 +35,7 @@ public static class AzureBlobBackupTarget
         // covers a whole upload, which a slow link can exceed. The target has its own, which counts only the time without progress.
         BlobClientOptions options = new() { Retry = { MaxRetries = 3, NetworkTimeout = Timeout.InfiniteTimeSpan } };
         if (url is { IsAbsoluteUri: true, Scheme: "azblob", Host.Length: > 0, IsDefaultPort: true, UserInfo: "", Query: "", Fragment: "" })
-            return Create(Connect(url.Host, options), Uri.UnescapeDataString(url.AbsolutePath));
+            return Create(CreateClient(url.Host, options), Uri.UnescapeDataString(url.AbsolutePath));
         if (url is not { IsAbsoluteUri: true, Scheme: "https" or "http", UserInfo: "", Fragment: "" }
             || url.AbsolutePath.Split('/', 3) is not [_, { Length: > 0 } name, .. var prefix])
         {
@@ -52,16 +52,16 @@ public static class AzureBlobBackupTarget
         return Create(container, Uri.UnescapeDataString(string.Concat(prefix)));
     }
 
-    private static BlobContainerClient Connect(string container, BlobClientOptions options)
+    private static BlobContainerClient CreateClient(string container, BlobClientOptions options)
     {
         try
         {
-            return new BlobContainerClient(Environment.GetEnvironmentVariable(ConnectionVariable), container, options);
+            return new BlobContainerClient(Environment.GetEnvironmentVariable(ConnectionStringVariable), container, options);
         }
         catch (Exception error) when (error is FormatException or ArgumentException)
         {
             // The SDK's message may quote a part of the secret.
-            throw new ArgumentException($"This URL needs a connection string in {ConnectionVariable}. It is missing or malformed.");
+            throw new ArgumentException($"This URL needs a connection string in {ConnectionStringVariable}. It is missing or malformed.");
         }
     }
 }

@@ -25,7 +25,7 @@ public static class S3BackupTarget
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrWhiteSpace(bucket);
         ArgumentNullException.ThrowIfNull(prefix);
-        return new S3Bucket(new Lazy<IAmazonS3>(client), bucket, prefix);
+        return new S3BucketTarget(new Lazy<IAmazonS3>(client), bucket, prefix);
     }
 
     /// <summary>Creates a target from a URL. It sends no request yet.</summary>
@@ -60,7 +60,7 @@ public static class S3BackupTarget
             throw new ArgumentException("The URL's endpoint must begin with https:// or http://.");
         if (query["addressing"] is not (null or "path" or "virtual"))
             throw new ArgumentException("The URL's addressing must be path or virtual.");
-        BasicAWSCredentials? keys = url.UserInfo.Split(':', 2) switch
+        BasicAWSCredentials? credentials = url.UserInfo.Split(':', 2) switch
         {
             [""] => null,
             [{ Length: > 0 } key, { Length: > 0 } secret] => new(Uri.UnescapeDataString(key), Uri.UnescapeDataString(secret)),
@@ -68,11 +68,13 @@ public static class S3BackupTarget
                 "Credentials in the URL must have the form s3://key:secret@bucket. Omit them to use the SDK's credentials."),
         };
         // Creating a client may query the instance's metadata, and fail. That must not delay or prevent the store's start.
-        Lazy<IAmazonS3> client = new(() => Connect(region, endpoint, query["addressing"], keys, http), LazyThreadSafetyMode.PublicationOnly);
-        return new S3Bucket(client, url.Host, Uri.UnescapeDataString(url.AbsolutePath));
+        Lazy<IAmazonS3> client = new(
+            () => CreateClient(region, endpoint, query["addressing"], credentials, http), LazyThreadSafetyMode.PublicationOnly);
+        return new S3BucketTarget(client, url.Host, Uri.UnescapeDataString(url.AbsolutePath));
     }
 
-    private static AmazonS3Client Connect(string? region, string? endpoint, string? addressing, AWSCredentials? keys, HttpClientFactory? http)
+    private static AmazonS3Client CreateClient(
+        string? region, string? endpoint, string? addressing, AWSCredentials? credentials, HttpClientFactory? http)
     {
         // Uploads carry Content-MD5, which compatible services understand too, unlike the SDK's trailing checksums.
         AmazonS3Config config = new()
@@ -89,6 +91,6 @@ public static class S3BackupTarget
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
         else if (config.RegionEndpoint is null)
             throw new InvalidOperationException("no region is configured. Set AWS_REGION, or add the parameter region to the URL.");
-        return keys is null ? new AmazonS3Client(config) : new AmazonS3Client(keys, config);
+        return credentials is null ? new AmazonS3Client(config) : new AmazonS3Client(credentials, config);
     }
 }

@@ -30,9 +30,11 @@ internal static class ToolCommands
     public static async Task<int> RunAsync(string[] args, Surroundings environment)
     {
         // A key, a value or the name of a queue may begin with @, which the parser would otherwise treat as a response file.
-        ParserConfiguration? literal = KeyCommands.Names.Contains(args[0]) || args[0] == "queues" ? new() { ResponseFileTokenReplacer = null } : null;
-        ParseResult parsed = Create(new ToolOutput(environment.Output, environment.Errors), environment.Variables).Parse(args, literal);
-        if ((ArgumentCheck.UnknownOption(parsed, args) ?? ArgumentCheck.MisleadingPath(parsed)) is { } error)
+        ParserConfiguration? parserConfiguration = KeyCommands.Names.Contains(args[0]) || args[0] == "queues"
+            ? new() { ResponseFileTokenReplacer = null }
+            : null;
+        ParseResult parsed = Create(new ToolOutput(environment.Output, environment.Errors), environment.Variables).Parse(args, parserConfiguration);
+        if ((CommandLineValidator.FindUnknownOptionError(parsed, args) ?? CommandLineValidator.FindPathError(parsed)) is { } error)
         {
             environment.Errors.WriteLine(error);
             return UsageExitCode;
@@ -42,7 +44,7 @@ internal static class ToolCommands
             Command command = parsed.CommandResult.Command;
             environment.Errors.WriteLine(command is { Subcommands.Count: > 0, Action: null }
                 ? $"raftkv {command.Name} takes one of these commands: {string.Join(", ", command.Subcommands.Select(static sub => sub.Name))}."
-                : ArgumentCheck.StraySecret(parsed) ?? UrlText.Redact(parsed.Errors[0].Message));
+                : CommandLineValidator.FindUnquotedSecretError(parsed) ?? UrlRedactor.Redact(parsed.Errors[0].Message));
             return UsageExitCode;
         }
         try
@@ -61,7 +63,8 @@ internal static class ToolCommands
             const string UnknownOutcomeNote = "The write may have happened.";
             bool needsOutcomeNote = e is RaftKvException { Outcome: WriteOutcome.Unknown }
                 && !e.Message.Contains(UnknownOutcomeNote, StringComparison.Ordinal);
-            environment.Errors.WriteLine(TerminalText.Escape(needsOutcomeNote ? $"{e.Message} {UnknownOutcomeNote}" : e.Message, keepsLines: true));
+            environment.Errors.WriteLine(
+                TerminalEscaper.Escape(needsOutcomeNote ? $"{e.Message} {UnknownOutcomeNote}" : e.Message, keepsLines: true));
             if (e.Message.Contains("user name is empty", StringComparison.Ordinal))
                 environment.Errors.WriteLine("This cluster requires authentication: add --user name:password.");
             return FailureExitCode;
@@ -86,7 +89,7 @@ internal static class ToolCommands
         KeyCommands.List(output, new(variables)),
         KeyCommands.Put(output, new(variables)),
         KeyCommands.Delete(output, new(variables)),
-        ObjectCommands.Create(output, () => new(variables)),
+        ReplicatedObjectCommands.Create(output, () => new(variables)),
         JobCommands.Create(output, () => new(variables)),
         QueueCommands.Create(output, () => new(variables)),
         MaintenanceCommands.Compact(output, new(variables)),
@@ -96,7 +99,7 @@ internal static class ToolCommands
         SnapshotCommands.Create(output, new(variables), new(variables)),
         ExportCommand.Create(output, new(variables)),
         CheckEtcdCommand.Create(output, new(variables)),
-        DiscardCommand.Create(output),
+        DiscardEtcdCommand.Create(output),
         CheckCommand.Create(output, new(variables)),
         InspectCommand.Create(output, new(variables)),
         SalvageCommand.Create(output, new(variables)),

@@ -27,32 +27,32 @@ public static class ClientExtensions
             if (provider.GetService<IConfiguration>() is { } configuration)
             {
                 options.EndPoints = configuration.GetConnectionString(ConnectionName) ?? options.EndPoints;
-                Read(configuration, options);
+                BindOptions(configuration, options);
             }
             configure?.Invoke(options);
             if (options is { User: null, Password: "" })
                 options.Password = null;
-            return new StoreOwner(provider, Key: null).Register(new RaftKvClient(options));
+            return new StoreServiceContext(provider, ServiceKey: null).Register(new RaftKvClient(options));
         });
         return services.AddSingleton<IKeyValueStore>(provider => provider.GetRequiredService<RaftKvClient>());
     }
 
-    private static void Read(IConfiguration root, RaftKvClientOptions options)
+    private static void BindOptions(IConfiguration root, RaftKvClientOptions options)
     {
         foreach (IConfigurationSection setting in root.GetSection(Section).GetChildren())
         {
-            if (Set(setting, root, options) is { } error)
+            if (ApplySetting(setting, root, options) is { } error)
                 throw new RaftKvException(error, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         }
     }
 
-    private static string? Set(IConfigurationSection setting, IConfiguration root, RaftKvClientOptions options)
+    private static string? ApplySetting(IConfigurationSection setting, IConfiguration root, RaftKvClientOptions options)
     {
         string? value = setting.Value;
         if (setting.Key.Equals(nameof(options.EndPoints), StringComparison.OrdinalIgnoreCase))
         {
-            options.EndPoints = ConfiguredList.Read(setting, root, withKeys: false, out string? ambiguous) ?? value ?? options.EndPoints;
-            return ambiguous;
+            options.EndPoints = ListSettingReader.Read(setting, root, withKeys: false, out string? ambiguityError) ?? value ?? options.EndPoints;
+            return ambiguityError;
         }
         if (setting.GetChildren().Any())
             return $"{setting.Path} is a section or an array, but must be a single value.";
@@ -60,6 +60,6 @@ public static class ClientExtensions
         bool isPassword = setting.Key.Equals(nameof(options.Password), StringComparison.OrdinalIgnoreCase);
         if (value is null || (value.Length == 0 && !isPassword))
             return null;
-        return OptionReader.Set(options, setting.Key, value) is { } error ? $"{setting.Path} {error}" : null;
+        return ClientOptionBinder.Set(options, setting.Key, value) is { } error ? $"{setting.Path} {error}" : null;
     }
 }

@@ -9,9 +9,9 @@ namespace RaftKv.Client;
 /// <remarks>It works with any <see cref="IKeyValueStore"/>. The whole range is held in memory.</remarks>
 public sealed class Mirror : IAsyncDisposable
 {
-    private readonly RangeFollower<MirrorView> _follower;
+    private readonly WatchedRangeCache<MirrorView> _follower;
 
-    private Mirror(RangeFollower<MirrorView> follower) => _follower = follower;
+    private Mirror(WatchedRangeCache<MirrorView> follower) => _follower = follower;
 
     /// <summary>The latest values, all from the same revision.</summary>
     /// <exception cref="RaftKvException">The store has ended the watch, for example for lack of permissions, so the view would be stale.</exception>
@@ -30,7 +30,7 @@ public sealed class Mirror : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(range);
-        RangeFollower<MirrorView> follower = new(store, range, Apply, TimeProvider.System, nameof(Mirror));
+        WatchedRangeCache<MirrorView> follower = new(store, range, Apply, TimeProvider.System, nameof(Mirror));
         await follower.StartAsync(cancellationToken).ConfigureAwait(false);
         return new Mirror(follower);
     }

@@ -30,55 +30,58 @@ namespace RaftKv.Client;
 /// </remarks>
 public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStore
 {
-    private static readonly TimeSpan DroppedValueWait = TimeSpan.FromSeconds(1);
-    private static readonly WatchOptions WatchAll = new();
+    private static readonly TimeSpan HistoryProbeTimeout = TimeSpan.FromSeconds(1);
+    private static readonly WatchOptions DefaultWatchOptions = new();
     private static readonly RangeOptions CountOnly = new() { CountOnly = true };
 
     private readonly CancellationTokenSource _stopping = new();
-    private readonly TimeProvider _leaseTime;
+    private readonly TimeProvider _leaseClock;
     private readonly TimeSpan _requestTimeout;
     private readonly ClientMetrics _metrics;
-    private readonly ConnectionSet _connections;
-    private readonly ClientLogin _login;
-    private readonly CallRunner _calls;
-    private readonly ReadBatcher _reads;
+    private readonly EndpointBalancer _connections;
+    private readonly ClientAuthenticator _authenticator;
+    private readonly RetryingCallRunner _callRunner;
+    private readonly ReadBatcher _readBatcher;
     private readonly ClientWriter _writer;
-    private readonly RemoteExpiringWrites _expiring;
+    private readonly RemoteTtlWriter _ttlWriter;
     private readonly RemoteWatchHub _watches;
-    private readonly CacheDeclarer _caches;
-    private readonly WatchStartRevision _watchStart;
+    private readonly CachePrefixDeclarer _cachePrefixDeclarer;
+    private readonly WatchStartRevisionResolver _watchStartResolver;
     private int _isClosed;
 
     /// <summary>Creates a client. It connects on the first request.</summary>
     /// <param name="options">The endpoints and other settings.</param>
     /// <exception cref="RaftKvException">The options are invalid. The message lists each error.</exception>
     public RaftKvClient(RaftKvClientOptions options)
-        : this(options, channels: null, scheduler: null, metrics: null)
+        : this(options, channelFactory: null, scheduler: null, metrics: null)
     {
     }
 
     /// <summary>Creates a client with a custom network, scheduler (or only a clock) or meter. Null selects the real one.</summary>
-    internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channels, TimeProvider? scheduler, ClientMetrics? metrics)
+    internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channelFactory, TimeProvider? scheduler, ClientMetrics? metrics)
     {
         ArgumentNullException.ThrowIfNull(options);
-        RaftKvClientOptions read = ConnectionStringParser.Resolve(options);
-        ILogger log = (ILogger?)read.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
+        RaftKvClientOptions resolvedOptions = ConnectionStringParser.Resolve(options);
+        ILogger log = (ILogger?)resolvedOptions.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
         TimeProvider time = scheduler ?? TimeProvider.System;
-        _leaseTime = scheduler ?? Node.ContinuousClock.Instance;
-        _connections = new ConnectionSet(read.Check(), read, channels ?? ((address, closed) => new HttpChannel(address, read, closed)), time, log);
-        _requestTimeout = read.RequestTimeout;
+        _leaseClock = scheduler ?? Node.ContinuousClock.Instance;
+        _connections = new EndpointBalancer(resolvedOptions.ValidateAndGetAddresses(), resolvedOptions, channelFactory
+            ?? ((address, closed) => new HttpGrpcChannel(address, resolvedOptions, closed)), time, log);
+        _requestTimeout = resolvedOptions.RequestTimeout;
         _metrics = metrics ?? new ClientMetrics();
-        _login = new ClientLogin(read.User, read.Password, read.CertificateFile is not null, Scheduler.Of(time));
-        _calls = new CallRunner(_connections, _login, read.RequestTimeout, time, _metrics, _stopping.Token);
-        _reads = new ReadBatcher(_calls, time);
-        _caches = new CacheDeclarer(_calls, time, log);
-        _writer = new ClientWriter(_calls, read.RequestTimeout, read.AnswerBytesMax, time, _stopping.Token);
-        _watches = new RemoteWatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
-        _watchStart = new WatchStartRevision(async range =>
+        _authenticator = new ClientAuthenticator(
+            resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, Scheduler.Of(time));
+        _callRunner = new RetryingCallRunner(_connections, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _stopping.Token);
+        _readBatcher = new ReadBatcher(_callRunner, time);
+        _cachePrefixDeclarer = new CachePrefixDeclarer(_callRunner, time, log);
+        _writer = new ClientWriter(_callRunner, resolvedOptions.RequestTimeout, resolvedOptions.AnswerBytesMax, time, _stopping.Token);
+        _watches = new RemoteWatchHub(_connections, _authenticator, resolvedOptions.WatchBufferBytes, _metrics, log, _stopping.Token);
+        _watchStartResolver = new WatchStartRevisionResolver(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
-        Leases = new RemoteLeases(_calls);
-        _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, _leaseTime) { CallTimeout = new(time, read.RequestTimeout) });
-        Administration = new ClusterAdministration(_connections, _calls, _login);
+        Leases = new RemoteLeaseClient(_callRunner);
+        _ttlWriter = new RemoteTtlWriter(
+            _writer, new SharedLeasePool(Leases, _leaseClock) { CallTimeout = new(time, resolvedOptions.RequestTimeout) });
+        Administration = new ClusterAdministration(_connections, _callRunner, _authenticator);
     }
 
     /// <summary>Creates a client with the default options.</summary>
@@ -95,7 +98,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <summary>Administers the cluster: members, users, alarms and backups.</summary>
     public ClusterAdministration Administration { get; }
 
-    TimeProvider IRemoteStore.Time => _leaseTime;
+    TimeProvider IRemoteStore.Time => _leaseClock;
 
     bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
 
@@ -103,11 +106,11 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
-        PutRequest request = RequestMapper.Put(key, value, options);
-        await _caches.BeforePutAsync(key, value, options, cancellationToken).ConfigureAwait(false);
-        await _watchStart.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
-        PutResponse response = (await _expiring.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
-        return ResultMapper.Put(response, response.Header.Revision);
+        PutRequest request = RequestMapper.ToPutRequest(key, value, options);
+        await _cachePrefixDeclarer.BeforePutAsync(key, value, options, cancellationToken).ConfigureAwait(false);
+        await _watchStartResolver.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
+        PutResponse response = (await _ttlWriter.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
+        return ResultMapper.ToPutResult(response, response.Header.Revision);
     }
 
     /// <inheritdoc/>
@@ -123,18 +126,18 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask<RangeResult> RangeAsync(
         KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
-        RangeRequest request = RequestMapper.Range(range, options);
+        RangeRequest request = RequestMapper.ToRangeRequest(range, options);
         if (ReadBatcher.CanBatch(request))
         {
-            RangeResponse response = await _reads.ReadAsync(request, cancellationToken).ConfigureAwait(false);
-            return ResultMapper.Range(response, response.Header.Revision);
+            RangeResponse response = await _readBatcher.ReadAsync(request, cancellationToken).ConfigureAwait(false);
+            return ResultMapper.ToRangeResult(response, response.Header.Revision);
         }
         try
         {
-            RangeResponse found = await _calls.RunAsync(
+            RangeResponse found = await _callRunner.RunAsync(
                 request.Serializable ? CallKind.LocalRead : CallKind.Read,
-                attempt => attempt.Endpoint.Keys.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
-            return ResultMapper.Range(found, found.Header.Revision);
+                attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
+            return ResultMapper.ToRangeResult(found, found.Header.Revision);
         }
         catch (RpcException rejection)
         {
@@ -146,24 +149,24 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async IAsyncEnumerable<KeyValue> EnumerateAsync(
         KeyRange range, RangeOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        RangeOptions read = options ?? new RangeOptions();
-        RequestChecks.CheckPages(read);
-        long remaining = read.Limit == 0 ? long.MaxValue : read.Limit;
-        long revision = read.Revision;
+        RangeOptions resolvedOptions = options ?? new RangeOptions();
+        ClientRequestValidator.CheckPagingOptions(resolvedOptions);
+        long remaining = resolvedOptions.Limit == 0 ? long.MaxValue : resolvedOptions.Limit;
+        long revision = resolvedOptions.Revision;
         for (KeyRange? rest = range; rest is not null && remaining > 0;)
         {
-            RangeOptions page = new()
+            RangeOptions pageOptions = new()
             {
-                Limit = (int)Math.Min(remaining, read.PageSize),
+                Limit = (int)Math.Min(remaining, resolvedOptions.PageSize),
                 Revision = revision,
-                Serializable = read.Serializable,
-                KeysOnly = read.KeysOnly,
-                ModRevisionMin = read.ModRevisionMin,
-                ModRevisionMax = read.ModRevisionMax,
-                CreateRevisionMin = read.CreateRevisionMin,
-                CreateRevisionMax = read.CreateRevisionMax,
+                Serializable = resolvedOptions.Serializable,
+                KeysOnly = resolvedOptions.KeysOnly,
+                ModRevisionMin = resolvedOptions.ModRevisionMin,
+                ModRevisionMax = resolvedOptions.ModRevisionMax,
+                CreateRevisionMin = resolvedOptions.CreateRevisionMin,
+                CreateRevisionMax = resolvedOptions.CreateRevisionMax,
             };
-            RangeResult found = await RangeAsync(rest, page, cancellationToken).ConfigureAwait(false);
+            RangeResult found = await RangeAsync(rest, pageOptions, cancellationToken).ConfigureAwait(false);
             revision = revision <= 0 ? found.Revision : revision;
             remaining -= found.Items.Count;
             foreach (KeyValue pair in found.Items)
@@ -176,46 +179,47 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <inheritdoc/>
     public async ValueTask<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        RangeOptions count = new() { CountOnly = true, Serializable = options?.Serializable ?? false, Revision = options?.Revision ?? 0 };
-        return (await RangeAsync(range, count, cancellationToken).ConfigureAwait(false)).Count;
+        RangeOptions countOptions = new() { CountOnly = true, Serializable = options?.Serializable ?? false, Revision = options?.Revision ?? 0 };
+        return (await RangeAsync(range, countOptions, cancellationToken).ConfigureAwait(false)).Count;
     }
 
     /// <inheritdoc/>
     public async ValueTask<DeleteResult> DeleteAsync(
         KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
-        DeleteRangeRequest request = RequestMapper.Delete(range, options?.ReturnPrevious ?? false);
-        await _watchStart.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
+        DeleteRangeRequest request = RequestMapper.ToDeleteRequest(range, options?.ReturnPrevious ?? false);
+        await _watchStartResolver.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
         DeleteRangeResponse response =
             (await _writer.WriteAsync(new SessionWrite { DeleteRange = request }, cancellationToken).ConfigureAwait(false)).DeleteRange;
-        return ResultMapper.Delete(response, response.Header.Revision);
+        return ResultMapper.ToDeleteResult(response, response.Header.Revision);
     }
 
     /// <inheritdoc/>
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
-        TxnRequest request = RequestMapper.Transact(transaction);
+        TxnRequest request = RequestMapper.ToTxnRequest(transaction);
         if (transaction is { Compares: [var first, ..], Success.Count: 0, Failure.Count: 0 })
         {
             // etcd serves a transaction without operations from one member's local state. Adding a read makes it linearizable.
-            RequestOp dummyRead = new() { RequestRange = RequestMapper.Range(KeyRange.Single(first.Keys.Start), CountOnly) };
+            RequestOp dummyRead = new() { RequestRange = RequestMapper.ToRangeRequest(KeyRange.Single(first.Keys.Start), CountOnly) };
             request.Success.Add(dummyRead);
             request.Failure.Add(dummyRead);
         }
-        await _watchStart.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
+        await _watchStartResolver.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             TxnResponse response = transaction.IsReadOnly
-                ? await _calls.RunAsync(
-                    CallKind.Read, attempt => attempt.Endpoint.Keys.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+                ? await _callRunner.RunAsync(
+                    CallKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken)
                     .ConfigureAwait(false)
-                : (await _expiring.TransactAsync(request, transaction, cancellationToken).ConfigureAwait(false)).Txn;
+                : (await _ttlWriter.TransactAsync(request, transaction, cancellationToken).ConfigureAwait(false)).Txn;
             if (transaction.Success.Count + transaction.Failure.Count == 0)
                 response.Responses.Clear();
-            return ResultMapper.Transact(response);
+            return ResultMapper.ToTransactionResult(response);
         }
         catch (RaftKvException failure) when (failure is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
-            && status.Status.Detail != WriteStatuses.Changed && !TransactionWrites.AlwaysWrites(Operation.Nested(transaction)))
+            && status.Status.Detail != WriteStatusMessages.ResponseLostStoreChanged
+            && !TransactionWriteAnalyzer.AlwaysWrites(Operation.Nested(transaction)))
         {
             // Report an unknown outcome: the transaction has run, but it may have taken a branch that writes nothing.
             string message = $"{failure.Message.TrimEnd('.')}. The write may have happened.";
@@ -224,9 +228,9 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         catch (RpcException rejection)
         {
             // The server does not report which read it rejected. Assume the newest for a future revision, and the oldest for a compacted one.
-            IEnumerable<RangeOperation> reads = HistoricalReads(transaction).OrderBy(read => read.Revision);
-            RangeOperation read = RpcErrors.IsFutureRevision(rejection) ? reads.Last() : reads.First();
-            throw await CreateRevisionErrorAsync(rejection, read.Keys, read.Revision, cancellationToken).ConfigureAwait(false);
+            IEnumerable<RangeOperation> reads = HistoricalReads(transaction).OrderBy(historicalRead => historicalRead.Revision);
+            RangeOperation historicalRead = RpcErrorClassifier.IsFutureRevision(rejection) ? reads.Last() : reads.First();
+            throw await CreateRevisionErrorAsync(rejection, historicalRead.Keys, historicalRead.Revision, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -238,11 +242,13 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public IAsyncEnumerable<WatchBatch> WatchAsync(
         KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
-        WatchOptions watch = options ?? WatchAll;
-        RequestChecks.Check(range);
-        RequestChecks.CheckBatchBytes(watch.BatchBytesMax);
-        Task<long> from = watch.FromRevision == 0 ? _watchStart.NextAsync(range) : Task.FromResult(watch.FromRevision);
-        return _watches.WatchAsync(range, watch, from, cancellationToken);
+        WatchOptions watchOptions = options ?? DefaultWatchOptions;
+        ClientRequestValidator.Check(range);
+        ClientRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
+        Task<long> startRevision = watchOptions.FromRevision == 0
+            ? _watchStartResolver.GetNextRevisionAsync(range)
+            : Task.FromResult(watchOptions.FromRevision);
+        return _watches.WatchAsync(range, watchOptions, startRevision, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -252,16 +258,16 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         bool wasRepeated = false;
         try
         {
-            await _calls.RunAsync(
-                CallKind.Repeatable,
+            await _callRunner.RunAsync(
+                CallKind.RetryableWrite,
                 attempt =>
                 {
                     wasRepeated = attempt.MayBeDuplicate;
-                    return attempt.Endpoint.Keys.CompactAsync(request, attempt.Options).ResponseAsync;
+                    return attempt.Endpoint.KvClient.CompactAsync(request, attempt.Options).ResponseAsync;
                 },
                 cancellationToken).ConfigureAwait(false);
         }
-        catch (RpcException error) when (wasRepeated && RpcErrors.IsCompacted(error))
+        catch (RpcException error) when (wasRepeated && RpcErrorClassifier.IsCompacted(error))
         {
             // The previous attempt or another client has already compacted the revision.
         }
@@ -292,7 +298,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private static IEnumerable<RangeOperation> HistoricalReads(Transaction transaction) =>
         transaction.Success.Concat(transaction.Failure).SelectMany(operation => operation switch
         {
-            RangeOperation { Revision: not 0 } read => [read],
+            RangeOperation { Revision: not 0 } historicalRead => [historicalRead],
             TransactionOperation nested => HistoricalReads(nested.Transaction),
             _ => [],
         });
@@ -303,7 +309,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         RpcException rejection, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompacting = false)
     {
         KeyRange key = KeyRange.Single(range.Start);
-        if (RpcErrors.IsFutureRevision(rejection))
+        if (RpcErrorClassifier.IsFutureRevision(rejection))
         {
             RangeResult current = await RangeAsync(key, CountOnly, cancellationToken).ConfigureAwait(false);
             return new FutureRevisionException(revision, current.Revision);
@@ -312,7 +318,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         WatchOptions watchOptions = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
         // The server must respond to a watch from a compacted revision. Any other watch may have nothing to report.
         bool isCompacted = await IsCompactedAsync(key, watchOptions.FromRevision, cancellationToken).ConfigureAwait(false);
-        using CancellationTokenSource timeout = new(isCompacted ? _requestTimeout : DroppedValueWait, _connections.Time);
+        using CancellationTokenSource timeout = new(isCompacted ? _requestTimeout : HistoryProbeTimeout, _connections.Time);
         using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
@@ -320,7 +326,9 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             await foreach (WatchBatch batch in WatchAsync(isCompacting || EtcdKeyRange.IsEmpty(range) ? key : range, watchOptions, linked.Token)
                 .ConfigureAwait(false))
             {
-                return isCompacting ? new CompactedException(revision, revision) : CompactedException.Dropped(revision, batch.Revision, key: null);
+                return isCompacting
+                    ? new CompactedException(revision, revision)
+                    : CompactedException.ForDroppedValue(revision, batch.Revision, key: null);
             }
         }
         catch (CompactedException compacted)
@@ -331,23 +339,24 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         {
             // The watch did not respond in time. The requested revision is a lower bound for the compacted revision.
         }
-        return CompactedException.Dropped(revision, revision, key: null);
+        return CompactedException.ForDroppedValue(revision, revision, key: null);
     }
 
     // A count reads no value, so only a compaction can fail it.
     private async Task<bool> IsCompactedAsync(KeyRange key, long revision, CancellationToken cancellationToken)
     {
-        RangeRequest count = RequestMapper.Range(key, new RangeOptions { CountOnly = true, Revision = revision });
+        RangeRequest countRequest = RequestMapper.ToRangeRequest(key, new RangeOptions { CountOnly = true, Revision = revision });
         try
         {
-            await _calls.RunAsync(CallKind.Read, attempt => attempt.Endpoint.Keys.RangeAsync(count, attempt.Options).ResponseAsync, cancellationToken)
+            await _callRunner.RunAsync(
+                CallKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(countRequest, attempt.Options).ResponseAsync, cancellationToken)
                 .ConfigureAwait(false);
             return false;
         }
         catch (Exception error) when (error is RpcException or RaftKvException)
         {
             // The caller must get the refusal of its own request, not the failure of this one.
-            return error is RpcException rejection && RpcErrors.IsCompacted(rejection);
+            return error is RpcException rejection && RpcErrorClassifier.IsCompacted(rejection);
         }
     }
 }

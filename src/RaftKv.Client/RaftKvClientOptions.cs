@@ -86,7 +86,7 @@ public sealed class RaftKvClientOptions
         (string, string?)[] files = [(nameof(TrustedCaFile), TrustedCaFile), (nameof(CertificateFile), CertificateFile), (nameof(KeyFile), KeyFile)];
         foreach ((string name, string? file) in files)
         {
-            if (SecretFile.FindError(name, file) is { } error)
+            if (SecretFileValidator.FindError(name, file) is { } error)
                 yield return error;
         }
         if (RequestTimeout <= TimeSpan.Zero || RequestTimeout > TimeSpan.FromDays(1))
@@ -103,7 +103,7 @@ public sealed class RaftKvClientOptions
 
     /// <summary>Validates the options, and returns the endpoints' addresses.</summary>
     /// <exception cref="RaftKvException">The options are wrong; the message has one sentence for each mistake.</exception>
-    internal IReadOnlyList<Uri> Check()
+    internal IReadOnlyList<Uri> ValidateAndGetAddresses()
     {
         List<string> errors = [.. GetErrors()];
         List<Uri> addresses = [];
@@ -132,7 +132,7 @@ public sealed class RaftKvClientOptions
 
     // Uri parses a bare port, such as 2379, as the IP address 0.0.9.75.
     private static bool IsMisparsedAsIp(string url, Uri address) =>
-        address.HostNameType == UriHostNameType.IPv4 && !AddressText.IsHost(url[(address.Scheme.Length + 3)..].Split(':', '/')[0]);
+        address.HostNameType == UriHostNameType.IPv4 && !AddressParser.IsValidHost(url[(address.Scheme.Length + 3)..].Split(':', '/')[0]);
 
     // Inspects the text, because Uri.Port is 80 both for port 80 and for no port.
     private static bool HasPort(string url)

@@ -52,26 +52,26 @@ public static class WebConsoleExtensions
         RouteGroupBuilder console = endpoints.MapGroup(pattern);
         string[] prefixes =
             [.. services.GetServices<ConfidentialPrefix>().Where(keys => keys.StoreKey == options.StoreKey).Select(static keys => keys.Prefix)];
-        ConsoleAudit audit = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
-        ConsoleGate gate = new(options, new HiddenKeys(store, prefixes), audit);
-        console.WithMetadata(gate);
+        ConsoleAuditRecorder audit = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
+        ConsoleRequestGuard guard = new(options, new HiddenKeyPolicy(store, prefixes), audit);
+        console.WithMetadata(guard);
         lifetime.ApplicationStarted.Register(() =>
         {
             string allowedActions = options is { AllowsWrites: true, WritePolicy: null } ? "read and change" : "read";
-            if (EndpointAccess.IsUnprotected(services, gate))
+            if (EndpointAuthorizationInspector.IsUnprotected(services, guard))
                 ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), allowedActions, pattern);
         });
-        PageFiles.Map(console);
-        WorkOperations work = new(store, time);
-        new StatusEndpoint(store, monitor, new ClusterExaminer(store, new WorkExaminer(work, time), time), gate).Map(console);
-        new KeyEndpoints(store, gate).Map(console);
-        new WatchEndpoint(store, gate, time, lifetime.ApplicationStopping).Map(console);
-        new LeaseEndpoint(store, gate).Map(console);
-        new ObjectEndpoints(store, gate).Map(console);
-        new JobEndpoint(new JobOperations(store, time), gate).Map(console);
-        new QueueEndpoints(store, work, gate).Map(console);
-        new WorkEndpoints(work, gate).Map(console);
-        new OperatorEndpoints(store, gate, time).Map(console);
+        StaticFileEndpoints.Map(console);
+        JobAndQueueOperations work = new(store, time);
+        new StatusEndpoint(store, monitor, new ClusterDiagnosisCache(store, new StuckWorkDetector(work, time), time), guard).Map(console);
+        new KeyEndpoints(store, guard).Map(console);
+        new WatchEndpoint(store, guard, time, lifetime.ApplicationStopping).Map(console);
+        new LeaseEndpoint(store, guard).Map(console);
+        new ReplicatedObjectEndpoints(store, guard).Map(console);
+        new JobEndpoint(new JobAdministrator(store, time), guard).Map(console);
+        new QueueEndpoints(store, work, guard).Map(console);
+        new JobQueueControlEndpoints(work, guard).Map(console);
+        new OperatorEndpoints(store, guard, time).Map(console);
         return console;
     }
 }

@@ -24,7 +24,7 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
     public T Value => Get().Value;
 
     /// <summary>The value; null when there is no such record.</summary>
-    public T? Current => Get() is { Version: > 0 } entry ? entry.Value : null;
+    public T? ValueOrNull => Get() is { Version: > 0 } entry ? entry.Value : null;
 
     /// <summary>Updates the record with compare-and-swap, and retries on a conflict.</summary>
     /// <param name="change">

@@ -34,7 +34,7 @@ namespace RaftKv.Etcd;
 public static class EtcdApiExtensions
 {
     // A gRPC message may exceed the maximum request size by this much, as in etcd.
-    private const int MessageSlack = 512 * 1024;
+    private const int MessageOverheadBytes = 512 * 1024;
 
     /// <summary>Registers the API's services. You must also register the <see cref="KeyValueStore"/> as a singleton.</summary>
     /// <param name="services">The application's services.</param>
@@ -44,33 +44,34 @@ public static class EtcdApiExtensions
         ArgumentNullException.ThrowIfNull(services);
         services.Configure(configure ?? (static _ => { }));
         services.AddGrpc();
-        services.AddOptions<Grpc.AspNetCore.Server.GrpcServiceOptions<CallTable>>().Configure<IOptions<EtcdApiOptions>>(
-            (grpc, api) => grpc.MaxReceiveMessageSize = api.Value.RequestBytesMax + MessageSlack);
+        services.AddOptions<Grpc.AspNetCore.Server.GrpcServiceOptions<RpcMethodRegistry>>().Configure<IOptions<EtcdApiOptions>>(
+            (grpc, api) => grpc.MaxReceiveMessageSize = api.Value.RequestBytesMax + MessageOverheadBytes);
         services.TryAddSingleton(TimeProvider.System);
-        services.AddSingleton<ConnectionLimit>().AddSingleton<SharedPortFactory>();
-        services.AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortFactory>());
-        ApplicationUrls urls = new();
+        services.AddSingleton<ConnectionLimit>().AddSingleton<SharedPortListenerFactory>();
+        services.AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortListenerFactory>());
+        ApplicationUrlIsolationPolicy urls = new();
         services.AddSingleton(urls).AddSingleton<IStartupFilter>(urls).AddSingleton<MatcherPolicy>(urls).AddSingleton<ApiLimits>();
-        services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberRegistry>().AddSingleton<ResponseHeaderFactory>();
-        services.AddSingleton<IServiceMethodProvider<CallTable>>(static provider => provider.GetRequiredService<CallTable>());
-        services.AddSingleton<LongLivedStreams>().AddSingleton<HealthEndpoints>().AddSingleton<JsonGateway>();
-        services.AddSingleton<CountedMarshallers>().AddSingleton<DirectCalls>().AddSingleton<CallAudit>();
+        services.AddSingleton<CallGate>().AddSingleton<RpcMethodRegistry>().AddSingleton<MemberRegistry>().AddSingleton<ResponseHeaderFactory>();
+        services.AddSingleton<IServiceMethodProvider<RpcMethodRegistry>>(static provider => provider.GetRequiredService<RpcMethodRegistry>());
+        services.AddSingleton<LongLivedStreamRunner>().AddSingleton<HealthEndpoints>().AddSingleton<JsonGateway>();
+        services.AddSingleton<ByteCountingMarshaller>().AddSingleton<GrpcFastPathMiddleware>().AddSingleton<CallAuditRecorder>();
         services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>().AddSingleton<WritesService>();
-        services.AddSingleton<ElectionKeys>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
+        services.AddSingleton<LockContenderQueue>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
         services.AddSingleton<EtcdMetrics>();
-        services.AddSingleton<RequestAdmission>().AddSingleton<ResponseMemory>();
-        services.AddOptions<SocketTransportOptions>().Configure<RequestAdmission>(static (sockets, admission) => admission.ApplyLimits(sockets));
-        services.AddSingleton<AuthStore>().AddSingleton<AccessChecker>().AddSingleton<AccessRules>().AddSingleton<AuthService>();
-        services.AddSingleton<SignIn>().AddSingleton<RootGate>().AddSingleton<ConfidentialAccess>();
-        services.AddSingleton<UnprotectedApiWarning>().AddHostedService(static provider => provider.GetRequiredService<UnprotectedApiWarning>());
+        services.AddSingleton<RequestMemoryLimiter>().AddSingleton<ResponseMemoryLimiter>();
+        services.AddOptions<SocketTransportOptions>().Configure<RequestMemoryLimiter>(static (sockets, admission) => admission.ApplyLimits(sockets));
+        services.AddSingleton<AuthStore>().AddSingleton<AccessChecker>().AddSingleton<RequestAuthorizer>().AddSingleton<AuthService>();
+        services.AddSingleton<PasswordAuthenticator>().AddSingleton<RootLoginMiddleware>().AddSingleton<ConfidentialKeyGuard>();
+        services.AddSingleton<UnprotectedApiWarningService>().AddHostedService(
+            static provider => provider.GetRequiredService<UnprotectedApiWarningService>());
         services.AddSingleton<ITokenProvider>(static provider =>
         {
             EtcdApiOptions api = provider.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
             TimeProvider time = provider.GetRequiredService<TimeProvider>();
             return api.Jwt is { } jwt ? new JwtTokenProvider(jwt, time) : new SimpleTokenProvider(api.TokenTime, time);
         });
-        services.AddSingleton<MemberPublication>().AddHostedService(static provider => provider.GetRequiredService<MemberPublication>());
-        services.AddSingleton<MemberAlarms>().AddHostedService<PeerProbe>();
+        services.AddSingleton<MemberStartupService>().AddHostedService(static provider => provider.GetRequiredService<MemberStartupService>());
+        services.AddSingleton<EtcdAlarmAdapter>().AddHostedService<PeerLatencyProbe>();
         return services.AddSingleton<MaintenanceService>().AddSingleton<HealthService>();
     }
 
@@ -86,7 +87,7 @@ public static class EtcdApiExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(address);
-        if (!services.Any(static service => service.ServiceType == typeof(SharedPortFactory)))
+        if (!services.Any(static service => service.ServiceType == typeof(SharedPortListenerFactory)))
             throw new InvalidOperationException("The etcd API's services are not registered. Call AddEtcdApi before AddEtcdServer.");
         return services.AddSingleton(new ApiAddress(address, tls)).AddHostedService(static provider => new ApiServer(provider, Map));
     }
@@ -106,7 +107,7 @@ public static class EtcdApiExtensions
     public static Task WaitUntilEtcdApiServesAsync(this IHost host, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(host);
-        return host.Services.GetRequiredService<MemberPublication>().Serving.WaitAsync(cancellationToken);
+        return host.Services.GetRequiredService<MemberStartupService>().ServingStarted.WaitAsync(cancellationToken);
     }
 
     /// <summary>Lists the members that the API has recorded in a store, with their etcd IDs. It reads this member's local copy.</summary>
@@ -125,13 +126,13 @@ public static class EtcdApiExtensions
     public static IApplicationBuilder RequireEtcdRoot(this IApplicationBuilder app, PathString path)
     {
         ArgumentNullException.ThrowIfNull(app);
-        RootGate gate = app.ApplicationServices.GetRequiredService<RootGate>();
-        MemberPublication publication = app.ApplicationServices.GetRequiredService<MemberPublication>();
+        RootLoginMiddleware gate = app.ApplicationServices.GetRequiredService<RootLoginMiddleware>();
+        MemberStartupService startup = app.ApplicationServices.GetRequiredService<MemberStartupService>();
         return app.Use((context, next) =>
         {
             if (!context.Request.Path.StartsWithSegments(path))
                 return next(context);
-            if (!publication.BlocksCalls)
+            if (!startup.BlocksCalls)
                 return gate.InvokeAsync(context, next);
             // Reject the request, because a member that has not caught up may not know that authentication is enabled.
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
@@ -150,7 +151,7 @@ public static class EtcdApiExtensions
     public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        PortsOfApplication(kestrel).Listen(address, tls: null);
+        CreateSharedServerPortBinder(kestrel).Listen(address, tls: null);
     }
 
     /// <summary>Listens for gRPC and HTTP/1.1 on one port with TLS.</summary>
@@ -170,47 +171,52 @@ public static class EtcdApiExtensions
     {
         ArgumentNullException.ThrowIfNull(kestrel);
         ArgumentNullException.ThrowIfNull(tls);
-        PortsOfApplication(kestrel).Listen(address, tls);
+        CreateSharedServerPortBinder(kestrel).Listen(address, tls);
     }
 
     private static void Map(IEndpointRouteBuilder endpoints)
     {
         IServiceProvider services = endpoints.ServiceProvider;
-        AddCalls(services.GetRequiredService<CallTable>(), services);
-        RouteGroupBuilder api = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrls>());
-        api.MapGrpcService<CallTable>().WithMetadata(services.GetRequiredService<UnprotectedApiWarning>())
-            .Add(services.GetRequiredService<RequestAdmission>().AddToEndpoint);
+        AddCalls(services.GetRequiredService<RpcMethodRegistry>(), services);
+        RouteGroupBuilder api = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrlIsolationPolicy>());
+        api.MapGrpcService<RpcMethodRegistry>().WithMetadata(services.GetRequiredService<UnprotectedApiWarningService>())
+            .Add(services.GetRequiredService<RequestMemoryLimiter>().AddToEndpoint);
         services.GetRequiredService<HealthEndpoints>().Map(api);
         services.GetRequiredService<EtcdMetrics>().Map(api);
         if (services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.ServesJson)
             services.GetRequiredService<JsonGateway>().Map(api);
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(
-            services.GetRequiredService<MemberPublication>().CancelServing);
+            services.GetRequiredService<MemberStartupService>().CancelServing);
     }
 
-    private static void AddCalls(CallTable calls, IServiceProvider services)
+    private static void AddCalls(RpcMethodRegistry calls, IServiceProvider services)
     {
-        ApiCalls.AddKeys(calls, services.GetRequiredService<KvService>(), services.GetRequiredService<WatchService>());
-        ApiCalls.AddWrites(calls, services.GetRequiredService<WritesService>());
-        ApiCalls.AddMembers(calls, services.GetRequiredService<ClusterService>(), services.GetRequiredService<MaintenanceService>());
-        ApiCalls.AddLeases(calls, services.GetRequiredService<LeaseService>());
-        ApiCalls.AddConcurrency(calls, services.GetRequiredService<LockService>(), services.GetRequiredService<ElectionService>());
-        ApiCalls.AddAuth(calls, services.GetRequiredService<AuthService>());
+        ApiRouteRegistrar.AddKvAndWatchRoutes(calls, services.GetRequiredService<KvService>(), services.GetRequiredService<WatchService>());
+        ApiRouteRegistrar.AddSessionWriteRoutes(calls, services.GetRequiredService<WritesService>());
+        ApiRouteRegistrar.AddClusterAndMaintenanceRoutes(
+            calls, services.GetRequiredService<ClusterService>(), services.GetRequiredService<MaintenanceService>());
+        ApiRouteRegistrar.AddLeaseRoutes(calls, services.GetRequiredService<LeaseService>());
+        ApiRouteRegistrar.AddLockAndElectionRoutes(calls, services.GetRequiredService<LockService>(), services.GetRequiredService<ElectionService>());
+        ApiRouteRegistrar.AddAuthRoutes(calls, services.GetRequiredService<AuthService>());
         // Reflection is rarely used and slow to set up, so it is created on demand.
         Lazy<ReflectionServiceImpl> reflection = new(static () => new ReflectionServiceImpl(
             new[] { RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor, HealthReflection.Descriptor }
                 .SelectMany(file => file.Services)));
-        ApiCalls.AddGrpcStandard(calls, services.GetRequiredService<HealthService>(), reflection);
+        ApiRouteRegistrar.AddHealthAndReflectionRoutes(calls, services.GetRequiredService<HealthService>(), reflection);
     }
 
     // Sharing the application's server relies on private members of Kestrel. AddEtcdServer does not, so this remains only for backward compatibility.
-    private static ApiPorts PortsOfApplication(KestrelServerOptions kestrel)
+    private static ApiPortBinder CreateSharedServerPortBinder(KestrelServerOptions kestrel)
     {
         IServiceProvider services = kestrel.ApplicationServices;
         // A TLS port can be used without AddEtcdApi, so the service may be missing.
         ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, services.GetRequiredService<ILogger<ApiLimits>>());
         limits.CaptureInitial(kestrel.Limits);
-        services.GetService<ApplicationUrls>()?.RegisterServer(kestrel, limits);
-        return new ApiPorts(kestrel, services) { HasDefaultTls = EndpointDefaults.HaveEnabledTls, LiftLimits = limits.LiftForPort };
+        services.GetService<ApplicationUrlIsolationPolicy>()?.RegisterServer(kestrel, limits);
+        return new ApiPortBinder(kestrel, services)
+        {
+            HasDefaultTls = KestrelTlsDetector.IsTlsEnabled,
+            RelaxLimitsMiddleware = limits.RelaxPortLimits,
+        };
     }
 }

@@ -16,7 +16,7 @@ public sealed class EtcdDirectory : IDisposable
     /// <summary>The folder of etcd's files within a data directory.</summary>
     public const string MemberFolder = "member";
 
-    private const string Advice = "Restore the missing files, or take a snapshot of another member.";
+    private const string MissingFilesAdvice = "Restore the missing files, or take a snapshot of another member.";
 
     private EtcdDirectory(BoltFile database, IReadOnlyDictionary<string, byte[]> meta, EtcdLog log, EtcdMembership members)
     {
@@ -66,21 +66,21 @@ public sealed class EtcdDirectory : IDisposable
     /// <exception cref="EtcdFileException">The directory cannot be used. The message says why, and what to do.</exception>
     public static EtcdDirectory Open(string dataDirectory, string? logDirectory = null)
     {
-        string member = Path.Combine(dataDirectory, MemberFolder);
-        string snapFolder = Path.Combine(member, "snap");
-        string database = Path.Combine(snapFolder, "db");
-        if (!File.Exists(database))
-            throw new EtcdFileException(database, $"is missing, so the keys cannot be read. {Advice}");
-        BoltFile opened = BoltFile.Open(database);
+        string memberFolder = Path.Combine(dataDirectory, MemberFolder);
+        string snapFolder = Path.Combine(memberFolder, "snap");
+        string databasePath = Path.Combine(snapFolder, "db");
+        if (!File.Exists(databasePath))
+            throw new EtcdFileException(databasePath, $"is missing, so the keys cannot be read. {MissingFilesAdvice}");
+        BoltFile opened = BoltFile.Open(databasePath);
         try
         {
-            return Read(opened, snapFolder, WalLocator.Choose(opened, member, logDirectory));
+            return Read(opened, snapFolder, WalLocator.ChooseWalFolder(opened, memberFolder, logDirectory));
         }
         catch (Exception e)
         {
             opened.Dispose();
             if (e is UnauthorizedAccessException)
-                throw new EtcdFileException(member, $"cannot be read ({e.Message.TrimEnd('.')}); make it readable for this user.", e);
+                throw new EtcdFileException(memberFolder, $"cannot be read ({e.Message.TrimEnd('.')}); make it readable for this user.", e);
             throw;
         }
     }
@@ -96,21 +96,22 @@ public sealed class EtcdDirectory : IDisposable
         ulong consistentIndex = EtcdDatabase.NumberIn(meta, "consistent_index");
         EtcdLog log = EtcdLog.Read(logFolder, entry => entry.Index > consistentIndex || EtcdMembership.Concerns(entry));
         ulong coveredIndex = Math.Max(consistentIndex, log.NewestSnapshot.Index);
-        EtcdMembership stored = MembershipBuckets.Read(database);
-        (ulong Index, EtcdMembership Members)? baseline = hasMembers && stored.Members.Count > 0
-            ? (coveredIndex, stored)
-            : MembershipFile.ReadNewest(snapFolder, [.. log.Snapshots.Where(snapshot => snapshot.Index <= coveredIndex)]);
+        EtcdMembership storedMembers = MemberBucketReader.Read(database);
+        (ulong Index, EtcdMembership Members)? baseline = hasMembers && storedMembers.Members.Count > 0
+            ? (coveredIndex, storedMembers)
+            : SnapFileMemberReader.ReadNewest(snapFolder, [.. log.Snapshots.Where(snapshot => snapshot.Index <= coveredIndex)]);
         if (baseline is { } later && later.Index > consistentIndex)
         {
             // The leader sent a snapshot that etcd had not installed yet. Read that database instead.
-            string received = Path.Combine(snapFolder, later.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
-            if (!File.Exists(received) || received == database.Path)
+            string receivedPath = Path.Combine(snapFolder, later.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
+            if (!File.Exists(receivedPath) || receivedPath == database.Path)
             {
                 throw new EtcdFileException(
-                    database.Path, $"ends at entry {consistentIndex}, and the snapshot {received} with the later entries is missing. {Advice}");
+                    database.Path,
+                    $"ends at entry {consistentIndex}, and the snapshot {receivedPath} with the later entries is missing. {MissingFilesAdvice}");
             }
             database.Dispose();
-            BoltFile newer = BoltFile.Open(received);
+            BoltFile newer = BoltFile.Open(receivedPath);
             try
             {
                 return Read(newer, snapFolder, logFolder);
@@ -124,14 +125,16 @@ public sealed class EtcdDirectory : IDisposable
         if (log.LastIndex < consistentIndex)
         {
             throw new EtcdFileException(
-                logFolder, $"ends at entry {log.LastIndex}, but the database includes entry {consistentIndex}: the last files are missing. {Advice}");
+                logFolder,
+                $"ends at entry {log.LastIndex}, but the database includes entry {consistentIndex}: the last files are missing. "
+                + $"{MissingFilesAdvice}");
         }
         // The membership is rebuilt by replaying the log from this point, so the log must have no gap.
         if (log.FirstIndex > (baseline?.Index ?? 0) + 1)
-            throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: files before that are missing. {Advice}");
+            throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: files before that are missing. {MissingFilesAdvice}");
         EtcdDirectory directory = new(database, meta, log, baseline?.Members ?? new EtcdMembership());
-        directory.ReplayMembership(baseline?.Index ?? 0, stored, hasMembers, logFolder);
-        if (directory.Members.V2Keys.First is { } key)
+        directory.ReplayMembership(baseline?.Index ?? 0, storedMembers, hasMembers, logFolder);
+        if (directory.Members.V2Keys.FirstKey is { } key)
         {
             throw new EtcdFileException(
                 Path.GetDirectoryName(snapFolder)!, $"holds keys of etcd's old v2 store, such as {key}, which RaftKv does not support; "
@@ -142,7 +145,7 @@ public sealed class EtcdDirectory : IDisposable
 
     // Replays the membership changes and advances Known. If this member is the only voter, all its entries are committed. A learner's entries may not
     // be, because the voter may have lost them in a crash. An uncommitted membership change is rejected, because it leaves the quorum unclear.
-    private void ReplayMembership(ulong baselineIndex, EtcdMembership stored, bool hasLearnerLimitFlag, string logFolder)
+    private void ReplayMembership(ulong baselineIndex, EtcdMembership storedMembers, bool hasLearnerLimitFlag, string logFolder)
     {
         foreach (EtcdLogEntry entry in Log.Entries.Where(entry => entry.Index > baselineIndex))
         {
@@ -150,7 +153,7 @@ public sealed class EtcdDirectory : IDisposable
                 Known = entry.Index;
             // etcd commits the addition of a learner beyond its limit, but rejects it when applying it. Only the database shows the outcome, up to
             // Included.
-            bool isLearnerUnknown = Members.AdditionalLearnerId(entry) is { } learner && !stored.IsKnownId(learner);
+            bool isLearnerUnknown = Members.AdditionalLearnerId(entry) is { } learner && !storedMembers.IsKnownId(learner);
             if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && hasLearnerLimitFlag && entry.Index > Included))
             {
                 throw new EtcdFileException(

@@ -11,8 +11,8 @@ namespace RaftKv.EtcdFiles;
 public static class EtcdDirectoryWriter
 {
     // etcd's ConfChange types.
-    private const ulong AddVoter = 0;
-    private const ulong AddLearner = 3;
+    private const ulong ConfChangeAddVoter = 0;
+    private const ulong ConfChangeAddLearner = 3;
 
     /// <summary>Writes the directory. The <c>member</c> folder is renamed into place last, so it is complete if it exists.</summary>
     /// <param name="dataDirectory">The directory; it must not exist, or be empty.</param>
@@ -27,40 +27,40 @@ public static class EtcdDirectoryWriter
         Action<long, long>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(members);
-        string temporary = Path.Combine(dataDirectory, EtcdDirectory.MemberFolder + ".new");
-        if (Directory.Exists(temporary))
-            BusyFiles.DeleteDirectory(temporary);
+        string temporaryFolder = Path.Combine(dataDirectory, EtcdDirectory.MemberFolder + ".new");
+        if (Directory.Exists(temporaryFolder))
+            RetryingFileOperations.DeleteDirectory(temporaryFolder);
         if (Directory.Exists(dataDirectory) && Directory.EnumerateFileSystemEntries(dataDirectory).Any())
             throw new EtcdFileException(dataDirectory, "is not empty; specify a directory that does not exist yet.");
-        string snapFolder = Path.Combine(temporary, "snap");
-        string log = Path.Combine(temporary, "wal");
-        PrivateFiles.CreateDirectory(snapFolder);
-        PrivateFiles.CreateDirectory(log);
+        string snapFolder = Path.Combine(temporaryFolder, "snap");
+        string walFolder = Path.Combine(temporaryFolder, "wal");
+        OwnerOnlyFiles.CreateDirectory(snapFolder);
+        OwnerOnlyFiles.CreateDirectory(walFolder);
         EtcdSnapshotWriter database = new(content, members);
-        using (FileStream file = PrivateFiles.Create(Path.Combine(snapFolder, "db")))
+        using (FileStream file = OwnerOnlyFiles.Create(Path.Combine(snapFolder, "db")))
         {
             using ProgressStream output = new(file, database.Length, progress);
             database.Write(output);
-            PrivateFiles.Flush(file);
+            OwnerOnlyFiles.Flush(file);
         }
-        using (FileStream file = PrivateFiles.Create(Path.Combine(log, EtcdLogWriter.FirstSegmentName)))
+        using (FileStream file = OwnerOnlyFiles.Create(Path.Combine(walFolder, EtcdLogWriter.FirstSegmentName)))
         {
             WriteLog(new EtcdLogWriter(file), clusterId, self, [.. members.OrderBy(member => member.Id)]);
-            PrivateFiles.Flush(file);
+            OwnerOnlyFiles.Flush(file);
         }
-        PrivateFiles.FlushDirectory(snapFolder);
-        PrivateFiles.FlushDirectory(log);
-        PrivateFiles.Move(temporary, Path.Combine(dataDirectory, EtcdDirectory.MemberFolder));
+        OwnerOnlyFiles.FlushDirectory(snapFolder);
+        OwnerOnlyFiles.FlushDirectory(walFolder);
+        OwnerOnlyFiles.Move(temporaryFolder, Path.Combine(dataDirectory, EtcdDirectory.MemberFolder));
     }
 
     private static void WriteLog(EtcdLogWriter log, ulong clusterId, ulong self, EtcdMemberInfo[] members)
     {
-        log.Begin(self, clusterId);
+        log.WriteHeader(self, clusterId);
         for (int index = 0; index < members.Length; index++)
         {
-            ulong kind = members[index].IsLearner ? AddLearner : AddVoter;
-            ProtoWriter change = new ProtoWriter().Number(1, 0).Number(2, kind).Number(3, members[index].Id)
-                .Bytes(4, MemberJson.Write(members[index] with { ClientUrls = [] }));
+            ulong kind = members[index].IsLearner ? ConfChangeAddLearner : ConfChangeAddVoter;
+            ProtoWriter change = new ProtoWriter().WriteNumber(1, 0).WriteNumber(2, kind).WriteNumber(3, members[index].Id)
+                .WriteBytes(4, EtcdMemberSerializer.Write(members[index] with { ClientUrls = [] }));
             log.Write(new EtcdLogEntry(1, (ulong)index + 1, true, change.ToArray()));
         }
         log.Write(new HardState(1, members.First(member => !member.IsLearner).Id, (ulong)members.Length));

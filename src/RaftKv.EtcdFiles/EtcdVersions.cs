@@ -43,17 +43,17 @@ public static class EtcdVersions
 
     private static string[] ReadVersions(BoltFile database)
     {
-        byte[]? storage = EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta).GetValueOrDefault("storageVersion");
-        string?[] versions = [storage is null ? null : Encoding.UTF8.GetString(storage), EtcdDatabase.ClusterVersion(database)];
+        byte[]? storageVersion = EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta).GetValueOrDefault("storageVersion");
+        string?[] versions = [storageVersion is null ? null : Encoding.UTF8.GetString(storageVersion), EtcdDatabase.ClusterVersion(database)];
         return [.. versions.OfType<string>()];
     }
 
     private static (int Major, int Minor) Parse(string version)
     {
         string[] parts = [.. version.Split('.'), "0"];
-        return (Number(parts[0]), Number(parts[1]));
+        return (ParseNumber(parts[0]), ParseNumber(parts[1]));
     }
 
-    private static int Number(string part) =>
+    private static int ParseNumber(string part) =>
         int.TryParse(part, NumberStyles.None, CultureInfo.InvariantCulture, out int number) ? number : int.MaxValue;
 }

@@ -9,8 +9,8 @@ public sealed class KeyCursor
 {
     private readonly BoltFile _database;
     private readonly BoltCursor _entries;
-    private (int Start, int Length) _key;
-    private (int Start, int Length) _value;
+    private (int Start, int Length) _keyRange;
+    private (int Start, int Length) _valueRange;
 
     /// <summary>Creates a cursor that is positioned before the first version.</summary>
     public KeyCursor(BoltFile database)
@@ -29,10 +29,10 @@ public sealed class KeyCursor
     public bool IsDeletion { get; private set; }
 
     /// <summary>The key. It is empty for an entry that only marks a skipped revision.</summary>
-    public ReadOnlySpan<byte> Key => _entries.Value.Slice(_key.Start, _key.Length);
+    public ReadOnlySpan<byte> Key => _entries.Value.Slice(_keyRange.Start, _keyRange.Length);
 
     /// <summary>The value.</summary>
-    public ReadOnlySpan<byte> Value => _entries.Value.Slice(_value.Start, _value.Length);
+    public ReadOnlySpan<byte> Value => _entries.Value.Slice(_valueRange.Start, _valueRange.Length);
 
     /// <summary>The revision in which the key was created.</summary>
     public long CreateRevision { get; private set; }
@@ -49,10 +49,10 @@ public sealed class KeyCursor
     {
         if (!_entries.MoveNext())
             return false;
-        if (!EtcdDatabase.TryReadPlace(_entries.Key, out long revision, out long order, out bool isDeletion) || order > int.MaxValue)
-            throw Damaged("has no valid revision");
-        (Revision, Order, IsDeletion) = (revision, (int)order, isDeletion);
-        (_key, _value, CreateRevision, Version, Lease) = (default, default, 0, 0, 0);
+        if (!EtcdDatabase.TryReadPlace(_entries.Key, out long revision, out long subRevision, out bool isDeletion) || subRevision > int.MaxValue)
+            throw DamagedError("has no valid revision");
+        (Revision, Order, IsDeletion) = (revision, (int)subRevision, isDeletion);
+        (_keyRange, _valueRange, CreateRevision, Version, Lease) = (default, default, 0, 0, 0);
         ReadOnlySpan<byte> record = _entries.Value;
         ProtoReader fields = new(record);
         while (fields.MoveNext())
@@ -60,7 +60,7 @@ public sealed class KeyCursor
             switch (fields.Field)
             {
                 case 1:
-                    _key = RangeWithin(record, fields.Bytes);
+                    _keyRange = RangeWithin(record, fields.Bytes);
                     break;
                 case 2:
                     CreateRevision = (long)fields.Number;
@@ -69,21 +69,21 @@ public sealed class KeyCursor
                     Version = (long)fields.Number;
                     break;
                 case 5:
-                    _value = RangeWithin(record, fields.Bytes);
+                    _valueRange = RangeWithin(record, fields.Bytes);
                     break;
                 case 6:
                     Lease = (long)fields.Number;
                     break;
             }
         }
-        if (fields.IsMalformed || (_key.Length > 0 && !isDeletion && (Version < 1 || CreateRevision < 1 || CreateRevision > revision)))
-            throw Damaged("is not a valid key-value record");
+        if (fields.IsMalformed || (_keyRange.Length > 0 && !isDeletion && (Version < 1 || CreateRevision < 1 || CreateRevision > revision)))
+            throw DamagedError("is not a valid key-value record");
         return true;
     }
 
     private static (int Start, int Length) RangeWithin(ReadOnlySpan<byte> record, ReadOnlySpan<byte> part) =>
         record.Overlaps(part, out int start) ? (start, part.Length) : default;
 
-    private EtcdFileException Damaged(string problem) =>
+    private EtcdFileException DamagedError(string problem) =>
         EtcdFileException.Damaged(_database.Path, 0, $"the entry {Convert.ToHexString(_entries.Key)} in its key bucket {problem}");
 }

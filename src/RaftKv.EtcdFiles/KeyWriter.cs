@@ -9,20 +9,20 @@ namespace RaftKv.EtcdFiles.Bolt;
 public sealed class KeyWriter
 {
     // Room for the field tags and the varints.
-    private const int HeadBytesMax = 64;
+    private const int OverheadBytesMax = 64;
 
-    private readonly IEntryTarget _target;
+    private readonly IBoltEntrySink _sink;
     private readonly byte[] _revisionKey = new byte[EtcdDatabase.RevisionKeyBytesMax];
     private byte[] _record = new byte[4096];
     private int _length;
 
     /// <summary>Creates a writer for versions that arrive in revision order.</summary>
     /// <param name="writer">The database writer, with the <c>key</c> bucket open.</param>
-    public KeyWriter(BoltWriter writer) => _target = writer;
+    public KeyWriter(BoltWriter writer) => _sink = writer;
 
     /// <summary>Creates a writer for versions that arrive in any order.</summary>
     /// <param name="sorter">The sorter that receives the versions.</param>
-    public KeyWriter(VersionSorter sorter) => _target = sorter;
+    public KeyWriter(VersionSorter sorter) => _sink = sorter;
 
     /// <summary>Adds a version.</summary>
     /// <param name="place">The revision, and the position within that revision.</param>
@@ -33,14 +33,14 @@ public sealed class KeyWriter
     /// <param name="lease">The lease that the key is attached to, or 0.</param>
     public void Put((long Revision, int Order) place, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long version, long lease)
     {
-        Begin(key.Length + value.Length);
-        Bytes(1, key);
-        Number(2, createRevision);
-        Number(3, place.Revision);
-        Number(4, version);
-        Bytes(5, value);
-        Number(6, lease);
-        End(place, isDeletion: false);
+        BeginRecord(key.Length + value.Length);
+        WriteBytesField(1, key);
+        WriteNumberField(2, createRevision);
+        WriteNumberField(3, place.Revision);
+        WriteNumberField(4, version);
+        WriteBytesField(5, value);
+        WriteNumberField(6, lease);
+        EndRecord(place, isDeletion: false);
     }
 
     /// <summary>Adds a deletion.</summary>
@@ -48,40 +48,40 @@ public sealed class KeyWriter
     /// <param name="key">The key.</param>
     public void Delete((long Revision, int Order) place, ReadOnlySpan<byte> key)
     {
-        Begin(key.Length);
-        Bytes(1, key);
-        End(place, isDeletion: true);
+        BeginRecord(key.Length);
+        WriteBytesField(1, key);
+        EndRecord(place, isDeletion: true);
     }
 
-    private void Begin(int bytes)
+    private void BeginRecord(int bytes)
     {
         _length = 0;
-        if (_record.Length < bytes + HeadBytesMax)
-            _record = new byte[Math.Max(2 * _record.Length, bytes + HeadBytesMax)];
+        if (_record.Length < bytes + OverheadBytesMax)
+            _record = new byte[Math.Max(2 * _record.Length, bytes + OverheadBytesMax)];
     }
 
-    private void End((long Revision, int Order) position, bool isDeletion) =>
-        _target.Add(
+    private void EndRecord((long Revision, int Order) position, bool isDeletion) =>
+        _sink.Add(
             _revisionKey.AsSpan(0, EtcdDatabase.WritePlace(_revisionKey, position.Revision, position.Order, isDeletion)), _record.AsSpan(0, _length));
 
     // As in proto3, empty and zero fields are omitted.
-    private void Bytes(int field, ReadOnlySpan<byte> bytes)
+    private void WriteBytesField(int field, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)
             return;
         _record[_length++] = (byte)((field << 3) | 2);
-        Varint((ulong)bytes.Length);
+        WriteVarint((ulong)bytes.Length);
         bytes.CopyTo(_record.AsSpan(_length));
         _length += bytes.Length;
     }
 
-    private void Number(int field, long number)
+    private void WriteNumberField(int field, long number)
     {
         if (number == 0)
             return;
         _record[_length++] = (byte)(field << 3);
-        Varint((ulong)number);
+        WriteVarint((ulong)number);
     }
 
-    private void Varint(ulong number) => _length += Varints.Write(_record.AsSpan(_length), number);
+    private void WriteVarint(ulong number) => _length += Varints.Write(_record.AsSpan(_length), number);
 }

@@ -12,43 +12,44 @@ namespace RaftKv.EtcdFiles;
 internal static class WalLocator
 {
     /// <exception cref="EtcdFileException">The log in <paramref name="walDirectory"/> may belong to an earlier database.</exception>
-    public static string Choose(BoltFile database, string member, string? walDirectory)
+    public static string ChooseWalFolder(BoltFile database, string memberFolder, string? walDirectory)
     {
-        string inner = Path.Combine(member, "wal");
-        if (string.IsNullOrEmpty(walDirectory) || Path.GetRelativePath(inner, walDirectory) == ".")
-            return inner;
+        string defaultWal = Path.Combine(memberFolder, "wal");
+        if (string.IsNullOrEmpty(walDirectory) || Path.GetRelativePath(defaultWal, walDirectory) == ".")
+            return defaultWal;
         ulong consistentIndex = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta), "consistent_index");
         // If the log in member/wal ends before the database does, etcd has continued in --wal-dir.
-        if (Read(inner) is not { } innerLog || innerLog.LastIndex < consistentIndex)
+        if (ReadLogIfExists(defaultWal) is not { } defaultLog || defaultLog.LastIndex < consistentIndex)
         {
-            RequireSameRestore(member, walDirectory, consistentIndex);
+            RequireSameRestore(memberFolder, walDirectory, consistentIndex);
             return walDirectory;
         }
-        if (Read(walDirectory) is not { } outerLog || EndState(outerLog) == EndState(innerLog))
-            return inner;
+        if (ReadLogIfExists(walDirectory) is not { } walDirLog || EndState(walDirLog) == EndState(defaultLog))
+            return defaultWal;
         throw new EtcdFileException(
             walDirectory,
-            $"holds an etcd log, but {inner} holds another log that matches the database. If {member} was restored or copied since etcd last ran, "
-                + $"the log in {walDirectory} is outdated: remove the files *.wal in it. If etcd has instead run on this database with that "
-                + $"--wal-dir, move {inner} away.");
+            $"holds an etcd log, but {defaultWal} holds another log that matches the database. If {memberFolder} was restored or copied since etcd "
+                + $"last ran, the log in {walDirectory} is outdated: remove the files *.wal in it. If etcd has instead run on this database with "
+                + $"that --wal-dir, move {defaultWal} away.");
     }
 
     // Checks that the log in --wal-dir belongs to this restore. A restore writes a snapshot with term 1 at the database's last index, and records it
     // in its log.
-    private static void RequireSameRestore(string member, string walDirectory, ulong consistentIndex)
+    private static void RequireSameRestore(string memberFolder, string walDirectory, ulong consistentIndex)
     {
-        string snapshot = Path.Combine(member, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{consistentIndex:x16}.snap"));
-        if (File.Exists(snapshot) && Read(walDirectory) is { } log && log.LastIndex > consistentIndex
+        string snapshot = Path.Combine(memberFolder, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{consistentIndex:x16}.snap"));
+        if (File.Exists(snapshot) && ReadLogIfExists(walDirectory) is { } log && log.LastIndex > consistentIndex
             && !log.Snapshots.Contains((consistentIndex, 1UL)))
         {
             throw new EtcdFileException(
-                walDirectory, $"holds a log that was not written by the restore of {member}; specify the --wal-dir that the restore used, or remove "
+                walDirectory,
+                $"holds a log that was not written by the restore of {memberFolder}; specify the --wal-dir that the restore used, or remove "
                     + "the files *.wal in this directory and restore again. If etcd has already run on this database with this log, keep the log: "
                     + "start etcd again and stop it gracefully.");
         }
     }
 
-    private static EtcdLog? Read(string folder) => EtcdLog.Exists(folder) ? EtcdLog.Read(folder, static _ => false) : null;
+    private static EtcdLog? ReadLogIfExists(string folder) => EtcdLog.Exists(folder) ? EtcdLog.Read(folder, static _ => false) : null;
 
     private static (ulong, ulong, ulong, ulong, HardState) EndState(EtcdLog log) =>
         (log.ClusterId, log.NodeId, log.LastIndex, log.LastTerm, log.State);

@@ -7,17 +7,17 @@ namespace RaftKv.Caching;
 /// Implements <see cref="HybridCache"/> on FusionCache. FusionCache's own adapter differs from Microsoft's implementation in many details, which
 /// HybridCacheComparisonTests covers.
 /// </summary>
-internal sealed class LocalHybridCache(IFusionCache cache, TagEntries tagEntries, EntryRules rules) : HybridCache, IDisposable
+internal sealed class LocalHybridCache(IFusionCache cache, TagEntryInitializer tagEntries, HybridCacheEntryPolicy policy) : HybridCache, IDisposable
 {
-    private static readonly FusionCacheEntryOptions AllReplicas =
+    private static readonly FusionCacheEntryOptions AllReplicasOptions =
         new() { AllowBackgroundBackplaneOperations = false, ReThrowBackplaneExceptions = false };
 
-    private static readonly FusionCacheEntryOptions OtherReplicas = AllReplicas.Duplicate().SetSkipMemoryCacheWrite(true);
+    private static readonly FusionCacheEntryOptions OtherReplicasOptions = AllReplicasOptions.Duplicate().SetSkipMemoryCacheWrite(true);
 
-    private static readonly FusionCacheEntryOptions Peek =
+    private static readonly FusionCacheEntryOptions PeekOptions =
         new() { SkipMemoryCacheWrite = true, SkipBackplaneNotifications = true, MemoryLockTimeout = TimeSpan.Zero };
 
-    private readonly WaitingCalls _waiting = new();
+    private readonly FactoryCallCoalescer _coalescer = new();
 
     public static FusionCacheOptions CreateOptions(Action<FusionCacheOptions>? configure)
     {
@@ -45,16 +45,16 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntries tagEntries
         IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        WaitingCalls.Call call = new(rules.FlagsOf(options));
+        FactoryCallCoalescer.WaitingCall call = new(policy.FlagsOf(options));
         bool mayCreate = !call.Flags.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData);
-        if (!rules.AcceptsKey<T>(key))
+        if (!policy.AcceptsKey<T>(key))
             return mayCreate ? await factory(state, cancellationToken).ConfigureAwait(false) : default!;
         if (!call.Flags.HasFlag(HybridCacheEntryFlags.DisableLocalCacheRead))
         {
             try
             {
                 return mayCreate
-                    ? await _waiting.WaitAsync(key, call, cache.GetOrSetAsync<T>(key, CreateAsync, default, null, tags, cancellationToken))
+                    ? await _coalescer.WaitAsync(key, call, cache.GetOrSetAsync<T>(key, CreateAsync, default, null, tags, cancellationToken))
                         .ConfigureAwait(false)
                     : (await PeekAsync<T>(key, cancellationToken).ConfigureAwait(false))!;
             }
@@ -66,45 +66,46 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntries tagEntries
         if (!mayCreate)
             return default!;
         ValueTask<T> created = cache.GetOrSetAsync<T>(key, CreateAsync, static entry => entry.SkipMemoryCacheRead = true, tags, cancellationToken);
-        return await _waiting.WaitAsync(key, call, created).ConfigureAwait(false);
+        return await _coalescer.WaitAsync(key, call, created).ConfigureAwait(false);
 
         async Task<T> CreateAsync(FusionCacheFactoryExecutionContext<T> context, CancellationToken token)
         {
             call.HasRunFactory = true;
-            if (call.Outcome is Task<T> shared)
+            if (call.SharedOutcome is Task<T> shared)
             {
                 // FusionCache would log the same exception for each caller. It needs to see the exception only to fall back to a stale value.
                 if (shared.IsFaulted && !context.HasStaleValue)
                 {
-                    (call.Failure, context.Options.SkipMemoryCacheWrite) = (shared, true);
+                    (call.SharedFailure, context.Options.SkipMemoryCacheWrite) = (shared, true);
                     return default!;
                 }
                 // Do not cache the other call's result. If that call cached it, the entry has been invalidated since, and must not come back.
                 context.Options.SkipMemoryCacheWrite = shared.IsCompletedSuccessfully;
                 return await shared.ConfigureAwait(false);
             }
-            Task<T> outcome = RunAsync(token);
+            Task<T> outcome = RunFactoryAsync(token);
             await ((Task)outcome).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             // Do not share the outcome of a canceled call, because that would fail the other callers.
             if (!token.IsCancellationRequested)
-                _waiting.Share(key, call.Flags, outcome);
+                _coalescer.ShareOutcome(key, call.Flags, outcome);
             T value = await outcome.ConfigureAwait(false);
-            rules.Apply(context.Options, options, value);
+            policy.TryApplyOptions(context.Options, options, value);
             return value;
         }
 
-        async Task<T> RunAsync(CancellationToken token) => await factory(state, token).ConfigureAwait(false);
+        async Task<T> RunFactoryAsync(CancellationToken token) => await factory(state, token).ConfigureAwait(false);
     }
 
     // Sets locally first, and then invalidates the other replicas. Two replicas that set a key concurrently then cannot both keep their value.
     public override async ValueTask SetAsync<T>(
         string key, T value, HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {
-        if (!rules.AcceptsKey<T>(key))
+        if (!policy.AcceptsKey<T>(key))
             return;
         bool fits = true;
-        await cache.SetAsync(key, value, entry => fits = rules.Apply(entry, options, value), tags, CancellationToken.None).ConfigureAwait(false);
-        Task invalidation = cache.RemoveAsync(key, fits ? OtherReplicas : AllReplicas, CancellationToken.None).AsTask();
+        await cache.SetAsync(
+            key, value, entry => fits = policy.TryApplyOptions(entry, options, value), tags, CancellationToken.None).ConfigureAwait(false);
+        Task invalidation = cache.RemoveAsync(key, fits ? OtherReplicasOptions : AllReplicasOptions, CancellationToken.None).AsTask();
         await WaitAsync(invalidation, cancellationToken).ConfigureAwait(false);
     }
 
@@ -129,16 +130,16 @@ internal sealed class LocalHybridCache(IFusionCache cache, TagEntries tagEntries
     // Avoids GetOrDefault unless stale values are allowed. For an entry with a removed tag, it notifies all replicas and waits for the store.
     private ValueTask<T?> PeekAsync<T>(string key, CancellationToken token) => cache.DefaultEntryOptions.AllowStaleOnReadOnly
         ? cache.GetOrDefaultAsync<T>(key, default, options: null, token)
-        : cache.GetOrSetAsync(key, default(T), Peek, tags: null, token);
+        : cache.GetOrSetAsync(key, default(T), PeekOptions, tags: null, token);
 
-    private Task StartRemoval(string key) => cache.RemoveAsync(key, AllReplicas, CancellationToken.None).AsTask();
+    private Task StartRemoval(string key) => cache.RemoveAsync(key, AllReplicasOptions, CancellationToken.None).AsTask();
 
     // Uses Clear for the wildcard tag, because FusionCache's RemoveByTag("*") takes effect only on the other replicas.
     private Task StartRemovalByTag(string tag) => tag == "*" ? cache.ClearAsync(allowFailSafe: true).AsTask() : RemoveOneTagAsync(tag);
 
     private async Task RemoveOneTagAsync(string tag)
     {
-        await tagEntries.EnsureAsync(tag).ConfigureAwait(false);
+        await tagEntries.EnsureEntryAsync(tag).ConfigureAwait(false);
         await cache.RemoveByTagAsync(tag).ConfigureAwait(false);
     }
 }

@@ -16,7 +16,7 @@ public static class RaftKvCacheExtensions
 {
     private const string DefaultPrefix = "backplane/";
 
-    private delegate void AttachBackplane(IServiceProvider provider, IFusionCache cache, FusionCacheOptions options, LocalEntries entries);
+    private delegate void AttachBackplane(IServiceProvider provider, IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache entries);
 
     /// <summary>Adds a <see cref="HybridCache"/> whose sets, removals and removals by tag invalidate the copies on all other replicas.</summary>
     /// <param name="builder">The store.</param>
@@ -37,10 +37,12 @@ public static class RaftKvCacheExtensions
             FusionCacheOptions options = LocalHybridCache.CreateOptions(configure);
             // With a SizeLimit, store the entries in the application's memory cache, so that they count toward the limit.
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
-            LocalEntries entries = new(hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
+            KeyTrackingMemoryCache entries = new(
+                hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
             FusionCache cache = new(options, entries, provider.GetService<ILogger<FusionCache>>());
             attach(provider, cache, options, entries);
-            return new LocalHybridCache(cache, new TagEntries(cache, options), new EntryRules(provider, hasSizeLimit, LoggerOf(provider)));
+            return new LocalHybridCache(
+                cache, new TagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));
         });
         // Adds Microsoft's options, memory cache and serializers. It keeps the HybridCache that is already registered.
         builder.Services.AddHybridCache();
@@ -59,15 +61,15 @@ public static class RaftKvCacheExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         AttachBackplane attach = AddBackplane(builder.Services, storeKey, prefix);
-        (FusionCacheOptions? options, LocalEntries? entries) = (null, null);
+        (FusionCacheOptions? options, KeyTrackingMemoryCache? entries) = (null, null);
         // This action runs when the cache is built, so it also sees a memory cache that is chosen after this call.
         builder.SetupOptionsAction += built =>
         {
-            Func<IServiceProvider, IMemoryCache?> chosen = ChosenMemoryCache(builder);
+            Func<IServiceProvider, IMemoryCache?> cacheFactory = GetMemoryCacheFactory(builder);
             (options, builder.UseRegisteredMemoryCache) = (built, false);
             builder.MemoryCacheFactory = provider =>
-                (chosen(provider) ?? (builder.ThrowIfMissingMemoryCache ? null : CreateMemoryCache())) is { } memory
-                    ? entries = new LocalEntries(memory, isolatesKeys: false)
+                (cacheFactory(provider) ?? (builder.ThrowIfMissingMemoryCache ? null : CreateMemoryCache())) is { } memory
+                    ? entries = new KeyTrackingMemoryCache(memory, isolatesKeys: false)
                     : null!;
         };
         return builder.WithPostSetup((provider, cache) => attach(provider, cache, options!, entries
@@ -76,7 +78,7 @@ public static class RaftKvCacheExtensions
                 + "WithRaftKvBackplane. Call WithRaftKvBackplane last.")));
     }
 
-    private static Func<IServiceProvider, IMemoryCache?> ChosenMemoryCache(IFusionCacheBuilder builder)
+    private static Func<IServiceProvider, IMemoryCache?> GetMemoryCacheFactory(IFusionCacheBuilder builder)
     {
         if (builder.UseRegisteredMemoryCache)
             return provider => provider.GetKeyedService<IMemoryCache>(builder.MemoryCacheServiceKey);
@@ -100,8 +102,8 @@ public static class RaftKvCacheExtensions
                 $"No store is registered for the backplane of the cache '{cache.CacheName}'. Call AddRaftKv or AddRaftKvClient. "
                 + "If the store has a key, pass it as storeKey.");
             TimeProvider time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
-            LocalReset reset = new(cache, options, entries);
-            new StoreBackplane(store, prefix, cache, reset, new TagEntries(cache, options), time, LoggerOf(provider)).Attach();
+            LocalCacheInvalidator invalidator = new(cache, options, entries);
+            new StoreBackplane(store, prefix, cache, invalidator, new TagEntryInitializer(cache, options), time, LoggerOf(provider)).Attach();
         };
     }
 }

@@ -15,24 +15,25 @@ namespace RaftKv.Caching;
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds nothing.")]
 internal sealed partial class StoreBackplane(
-    IKeyValueStore store, string prefix, IFusionCache cache, LocalReset reset, TagEntries tags, TimeProvider time, ILogger logger)
+    IKeyValueStore store, string prefix, IFusionCache cache, LocalCacheInvalidator invalidator, TagEntryInitializer tags, TimeProvider time,
+    ILogger logger)
     : IFusionCacheBackplane
 {
     private static readonly TimeSpan ConnectTimeMax = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan ReconnectDelay = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stopping = new();
 
     // True if the watch had a starting point before the application could use the cache.
     private readonly TaskCompletionSource<bool> _connectedInTime = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<BackplaneSubscriptionOptions> _subscription = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile KeyValue? _received;
+    private volatile KeyValue? _lastReceived;
     private BackplaneOutbox _outbox = null!;
 
     // The revision up to which all notifications were received, or null before the first connection.
-    private long? _position;
-    private long? _resumedFrom;
+    private long? _receivedRevision;
+    private long? _lastResumeRevision;
 
     /// <summary>Installs this backplane in the cache. Waits briefly for the store, so that a normal start does not have to reset the cache.</summary>
     public void Attach()
@@ -65,7 +66,7 @@ internal sealed partial class StoreBackplane(
     private static bool AreSame(KeyValue? first, KeyValue? second) =>
         first?.ModRevision == second?.ModRevision && (first is null || first.Value.Span.SequenceEqual(second!.Value.Span));
 
-    private static BackplaneMessage? Read(KeyValue? pair)
+    private static BackplaneMessage? ParseMessage(KeyValue? pair)
     {
         try
         {
@@ -85,27 +86,28 @@ internal sealed partial class StoreBackplane(
     [LoggerMessage(303, LogLevel.Information, "The cache {Cache} has invalidated its in-memory copies, because it may have missed a notification")]
     private static partial void LogReset(ILogger logger, string cache);
 
-    private async ValueTask<byte[]> KeyAsync() => Encoding.UTF8.GetBytes(prefix + (await _subscription.Task.ConfigureAwait(false)).ChannelName);
+    private async ValueTask<byte[]> GetChannelKeyAsync() =>
+        Encoding.UTF8.GetBytes(prefix + (await _subscription.Task.ConfigureAwait(false)).ChannelName);
 
     private async Task PutAsync(byte[] notification) =>
-        await store.PutAsync(await KeyAsync().ConfigureAwait(false), notification).ConfigureAwait(false);
+        await store.PutAsync(await GetChannelKeyAsync().ConfigureAwait(false), notification).ConfigureAwait(false);
 
     private async Task RunAsync()
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         BackplaneSubscriptionOptions subscription = await _subscription.Task.ConfigureAwait(false);
-        byte[] key = await KeyAsync().ConfigureAwait(false);
+        byte[] key = await GetChannelKeyAsync().ConfigureAwait(false);
         string? lastLoggedError = null;
         while (!_stopping.IsCancellationRequested)
         {
             try
             {
-                RangeResult start = await store.RangeAsync(KeyRange.Single(key), cancellationToken: _stopping.Token).ConfigureAwait(false);
+                RangeResult initialRead = await store.RangeAsync(KeyRange.Single(key), cancellationToken: _stopping.Token).ConfigureAwait(false);
                 bool isReconnection = !_connectedInTime.TrySetResult(true);
-                long position = await ChoosePositionAsync(start, isReconnection, subscription).ConfigureAwait(false);
+                long startRevision = await ChooseStartRevisionAsync(initialRead, isReconnection, subscription).ConfigureAwait(false);
                 lastLoggedError = null;
                 await subscription.ConnectHandlerAsync!(new BackplaneConnectionInfo(isReconnection)).ConfigureAwait(false);
-                await FollowAsync(key, position, subscription).ConfigureAwait(false);
+                await RunWatchAsync(key, startRevision, subscription).ConfigureAwait(false);
             }
             catch (Exception failure)
             {
@@ -115,30 +117,30 @@ internal sealed partial class StoreBackplane(
                 if (failure.Message != lastLoggedError)
                     LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);
             }
-            await Task.Delay(Pause, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(ReconnectDelay, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     // Resumes after the last received notification, or else resets the cache. Each position is tried only once: if the watch makes no progress, the
     // history is compacted, belongs to another cluster, or cannot be watched.
-    private async Task<long> ChoosePositionAsync(RangeResult start, bool isReconnection, BackplaneSubscriptionOptions subscription)
+    private async Task<long> ChooseStartRevisionAsync(RangeResult initialRead, bool isReconnection, BackplaneSubscriptionOptions subscription)
     {
-        KeyValue? stored = start.Items.SingleOrDefault();
-        bool hasMissed = _position is null ? isReconnection : !AreSame(stored, _received);
-        if (hasMissed && stored?.ModRevision > _position && _resumedFrom != _position)
-            return (_resumedFrom = _position).Value;
+        KeyValue? stored = initialRead.Items.SingleOrDefault();
+        bool hasMissed = _receivedRevision is null ? isReconnection : !AreSame(stored, _lastReceived);
+        if (hasMissed && stored?.ModRevision > _receivedRevision && _lastResumeRevision != _receivedRevision)
+            return (_lastResumeRevision = _receivedRevision).Value;
         // A new cluster's first election often delays the first connection. Do not log the reset in that case, unless a notification is stored.
         if (hasMissed)
-            await ResetAsync(subscription, isLogged: _position is not null || stored is not null).ConfigureAwait(false);
-        (_received, _position) = (stored, start.Revision);
-        return start.Revision;
+            await ResetAsync(subscription, shouldLog: _receivedRevision is not null || stored is not null).ConfigureAwait(false);
+        (_lastReceived, _receivedRevision) = (stored, initialRead.Revision);
+        return initialRead.Revision;
     }
 
     // Returns or throws when the watch can no longer be trusted.
-    private async Task FollowAsync(byte[] key, long revision, BackplaneSubscriptionOptions subscription)
+    private async Task RunWatchAsync(byte[] key, long revision, BackplaneSubscriptionOptions subscription)
     {
         using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
-        Task[] tasks = [CheckAsync(key, linked.Token), ReceiveAsync(key, revision, subscription, linked.Token)];
+        Task[] tasks = [DetectStuckWatchAsync(key, linked.Token), ReceiveAsync(key, revision, subscription, linked.Token)];
         Task first = await Task.WhenAny(tasks).ConfigureAwait(false);
         await linked.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -153,7 +155,7 @@ internal sealed partial class StoreBackplane(
             foreach (WatchEvent change in batch.Events)
             {
                 // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
-                if (AreSame(change.Previous, _received) && Read(change.Current) is { } message)
+                if (AreSame(change.Previous, _lastReceived) && ParseMessage(change.Current) is { } message)
                 {
                     await tags.EnsureForKeyAsync(message.CacheKey!).ConfigureAwait(false);
                     // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
@@ -166,32 +168,32 @@ internal sealed partial class StoreBackplane(
                 {
                     await ResetAsync(subscription).ConfigureAwait(false);
                 }
-                (_received, _position) = (change.Current, change.Revision);
+                (_lastReceived, _receivedRevision) = (change.Current, change.Revision);
             }
         }
     }
 
     // Polls the key to detect a stuck watch. A watch reports no error if its member is partitioned, or if the cluster lost its data and restarted at
     // a lower revision.
-    private async Task CheckAsync(byte[] key, CancellationToken token)
+    private async Task DetectStuckWatchAsync(byte[] key, CancellationToken token)
     {
         using PeriodicTimer timer = new(CheckInterval, time);
         for (long expectedRevision = 0; await timer.WaitForNextTickAsync(token).ConfigureAwait(false);)
         {
             await _outbox.ResendAsync().ConfigureAwait(false);
-            KeyValue? received = _received;
+            KeyValue? received = _lastReceived;
             KeyValue? stored = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
-            (long receivedAt, long storedAt) = (received?.ModRevision ?? 0, stored?.ModRevision ?? 0);
-            if (receivedAt < expectedRevision || (storedAt <= receivedAt && !AreSame(stored, received)))
+            (long receivedRevision, long storedRevision) = (received?.ModRevision ?? 0, stored?.ModRevision ?? 0);
+            if (receivedRevision < expectedRevision || (storedRevision <= receivedRevision && !AreSame(stored, received)))
                 return;
-            expectedRevision = storedAt;
+            expectedRevision = storedRevision;
         }
     }
 
-    private async Task ResetAsync(BackplaneSubscriptionOptions subscription, bool isLogged = true)
+    private async Task ResetAsync(BackplaneSubscriptionOptions subscription, bool shouldLog = true)
     {
-        await reset.RunAsync(subscription.IncomingMessageHandlerAsync!, _stopping.Token).ConfigureAwait(false);
-        if (isLogged)
+        await invalidator.InvalidateAllAsync(subscription.IncomingMessageHandlerAsync!, _stopping.Token).ConfigureAwait(false);
+        if (shouldLog)
             LogReset(logger, cache.CacheName);
     }
 }

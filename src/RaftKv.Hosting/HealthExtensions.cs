@@ -26,24 +26,24 @@ public static class HealthExtensions
     public static IHealthChecksBuilder AddRaftKv(this IHealthChecksBuilder checks, string? key = null)
     {
         ArgumentNullException.ThrowIfNull(checks);
-        RaftKvBuilder store = new(checks.Services, key);
+        RaftKvBuilder builder = new(checks.Services, key);
         string prefix = key is null ? "raftkv" : $"raftkv-{key}";
-        checks.Services.AddOptions<HealthCheckServiceOptions>().Configure<IOptionsMonitor<RaftKvOptions>>((all, options) =>
+        checks.Services.AddOptions<HealthCheckServiceOptions>().Configure<IOptionsMonitor<RaftKvOptions>>((checkOptions, options) =>
         {
             if (options.Get(key ?? Options.DefaultName).Backup is not null)
             {
-                all.Registrations.Add(new HealthCheckRegistration(
-                    $"{prefix}-backup", provider => new BackupCheck(store.GetStore(provider)), HealthStatus.Degraded, ["backup"]));
+                checkOptions.Registrations.Add(new HealthCheckRegistration(
+                    $"{prefix}-backup", provider => new BackupHealthCheck(builder.GetStore(provider)), HealthStatus.Degraded, ["backup"]));
             }
         });
         return checks
-            .Add(new HealthCheckRegistration($"{prefix}-live", provider => new LiveCheck(store.GetStore(provider)), null, ["live"]))
+            .Add(new HealthCheckRegistration($"{prefix}-live", provider => new LivenessHealthCheck(builder.GetStore(provider)), null, ["live"]))
             .Add(new HealthCheckRegistration($"{prefix}-ready", MakeReadyCheck, null, ["ready"]))
             .Add(new HealthCheckRegistration(
-                $"{prefix}-quorum", provider => new QuorumCheck(store.GetStore(provider)), HealthStatus.Degraded, ["quorum"]));
+                $"{prefix}-quorum", provider => new QuorumHealthCheck(builder.GetStore(provider)), HealthStatus.Degraded, ["quorum"]));
 
-        ReadyCheck MakeReadyCheck(IServiceProvider provider) =>
-            new(store.GetStore(provider), provider.GetServices<SettingsProgress>().Where(settings => settings.StoreKey == key),
-                [.. provider.GetServices<ObjectHealth>().Where(replica => replica.StoreKey == key)]);
+        ReadinessHealthCheck MakeReadyCheck(IServiceProvider provider) =>
+            new(builder.GetStore(provider), provider.GetServices<SettingsCatchUpTracker>().Where(settings => settings.StoreKey == key),
+                [.. provider.GetServices<ObjectReadinessProbe>().Where(replica => replica.StoreKey == key)]);
     }
 }

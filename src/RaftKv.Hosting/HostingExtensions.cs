@@ -19,11 +19,11 @@ namespace RaftKv.Hosting;
 /// </remarks>
 public static class HostingExtensions
 {
-    private const string Section = "RaftKv";
-    private const string Clusters = "Clusters";
+    private const string SectionName = "RaftKv";
+    private const string ClustersSectionName = "Clusters";
 
     // Subsections that are not options of the default store. "Client" belongs to AddRaftKvClient.
-    private static readonly string[] OtherSections = [Clusters, "Client"];
+    private static readonly string[] OtherSections = [ClustersSectionName, "Client"];
 
     /// <summary>Adds a store that is configured by the section <c>RaftKv</c>.</summary>
     /// <param name="builder">The application.</param>
@@ -53,7 +53,7 @@ public static class HostingExtensions
     public static RaftKvBuilder AddRaftKv(this IServiceCollection services, Action<RaftKvOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
-        return Add(services, null, configure);
+        return AddStore(services, null, configure);
     }
 
     /// <inheritdoc cref="AddRaftKv(IHostApplicationBuilder, string, Action{RaftKvOptions})"/>
@@ -64,10 +64,10 @@ public static class HostingExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(key);
-        return Add(services, key, configure);
+        return AddStore(services, key, configure);
     }
 
-    private static RaftKvBuilder Add(IServiceCollection services, string? key, Action<RaftKvOptions>? configure)
+    private static RaftKvBuilder AddStore(IServiceCollection services, string? key, Action<RaftKvOptions>? configure)
     {
         string name = key ?? Options.DefaultName;
         OptionsBuilder<RaftKvOptions> options = services.AddOptions<RaftKvOptions>(name);
@@ -75,12 +75,12 @@ public static class HostingExtensions
         bool isAdded = services.Any(service => service.ServiceType == typeof(KeyValueStore) && service.ServiceKey as string == key);
         if (!isAdded)
         {
-            options.Configure<IServiceProvider>((target, provider) => Read(target, provider, key))
-                .PostConfigure<IServiceProvider>(TestSettings.Apply).ValidateOnStart();
-            services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, OptionsValidation>());
-            services.AddKeyedSingleton(key, (provider, _) => new StoreOwner(provider, key).Register(Prepare(provider, name)));
+            options.Configure<IServiceProvider>((target, provider) => BindOptions(target, provider, key))
+                .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
+            services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, RaftKvOptionsValidator>());
+            services.AddKeyedSingleton(key, (provider, _) => new StoreServiceContext(provider, key).Register(CreateStore(provider, name)));
             services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));
-            services.AddSingleton<IHostedService>(provider => new StoreService(
+            services.AddSingleton<IHostedService>(provider => new StoreLifetimeService(
                 builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name),
                 provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(),
                 provider.GetRequiredService<ILogger<KeyValueStore>>()));
@@ -90,29 +90,29 @@ public static class HostingExtensions
         return builder;
     }
 
-    private static void Read(RaftKvOptions options, IServiceProvider provider, string? key)
+    private static void BindOptions(RaftKvOptions options, IServiceProvider provider, string? key)
     {
         options.ClusterId = key;
         if (provider.GetService<IConfiguration>() is not { } configuration)
             return;
-        IConfigurationSection section = configuration.GetSection(Section);
+        IConfigurationSection section = configuration.GetSection(SectionName);
         if (key is null)
             OptionsReader.Read(section, options, static other => OtherSections.Contains(other, StringComparer.OrdinalIgnoreCase), configuration);
         else
-            OptionsReader.Read(section.GetSection(Clusters).GetSection(key), options, static _ => false, configuration);
+            OptionsReader.Read(section.GetSection(ClustersSectionName).GetSection(key), options, static _ => false, configuration);
     }
 
-    private static KeyValueStore Prepare(IServiceProvider provider, string name)
+    private static KeyValueStore CreateStore(IServiceProvider provider, string name)
     {
         RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name);
-        ILoggerFactory? logs = provider.GetService<ILoggerFactory>();
-        StoreSetup setup = OptionsValidation.SetupOf(options, provider.GetService<IHostEnvironment>());
-        DirectorySlot? slot = DirectorySlot.Count(options) is > 1 and var count
-            ? DirectorySlot.Reserve(setup.CreateOptions(null).DataDirectory!, count)
+        ILoggerFactory? loggerFactory = provider.GetService<ILoggerFactory>();
+        StoreOptionsConverter setup = RaftKvOptionsValidator.CreateConverter(options, provider.GetService<IHostEnvironment>());
+        DataDirectoryReservation? slot = DataDirectoryReservation.CandidateCount(options) is > 1 and var count
+            ? DataDirectoryReservation.Reserve(setup.CreateOptions(null).DataDirectory!, count)
             : null;
         options.DataDirectory ??= slot?.Path;
-        KeyValueStore store = KeyValueStore.Prepare(setup.CreateOptions(logs), opensOnDemand: true);
-        store.Operations.ServeWork = new WorkOperations(store, provider.GetService<TimeProvider>() ?? TimeProvider.System).ServeAsync;
+        KeyValueStore store = KeyValueStore.Prepare(setup.CreateOptions(loggerFactory), opensOnDemand: true);
+        store.Operations.JobAndQueueHandler = new JobAndQueueOperations(store, provider.GetService<TimeProvider>() ?? TimeProvider.System).ServeAsync;
         if (slot is not null)
             _ = store.Completion.ContinueWith(_ => slot.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         return store;

@@ -23,23 +23,23 @@ public static class HttpPortExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         IServiceCollection services = builder.Services;
-        if (!services.Any(static service => service.ServiceType == typeof(PeerEndpoint)))
+        if (!services.Any(static service => service.ServiceType == typeof(PeerUpgradeMiddleware)))
         {
-            services.AddSingleton<PeerEndpoint>();
+            services.AddSingleton<PeerUpgradeMiddleware>();
             // The first filter is the outermost, so peer requests also bypass host filtering.
-            services.Insert(0, ServiceDescriptor.Singleton<IStartupFilter>(static provider => provider.GetRequiredService<PeerEndpoint>()));
+            services.Insert(0, ServiceDescriptor.Singleton<IStartupFilter>(static provider => provider.GetRequiredService<PeerUpgradeMiddleware>()));
             DeferredStopServer.Decorate(services);
         }
         string name = builder.Key ?? Options.DefaultName;
         services.AddOptions<RaftKvOptions>(name)
-            .Configure<PeerEndpoint>(
-                static (options, endpoint) => options.Connections = new HttpConnections(options, endpoint.GetBoundAddressesAsync))
+            .Configure<PeerUpgradeMiddleware>(
+                static (options, endpoint) => options.Connections = new HttpConnectionProvider(options, endpoint.GetBoundAddressesAsync))
             .Validate(
                 static options => options.InMemory || options.SharedSecret is not null || options.Certificates is not null
                     || !string.IsNullOrEmpty(options.CertificateFile),
                 "UseHttpPort requires SharedSecret or certificates. Without them, any client that reaches the application could join as a member "
                 + "and read all data.");
-        services.AddSingleton<IHostedService>(provider => new HttpPortService(
+        services.AddSingleton<IHostedService>(provider => new HttpPortLifetimeService(
             builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name), provider));
         return builder;
     }

@@ -52,7 +52,7 @@ public static class IntegrationExtensions
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         builder.Services.AddOptions().AddSingleton(new ConfidentialPrefix(prefix, builder.Key));
         builder.Services.AddSingleton<IDistributedCache>(
-            provider => new StoreCache(builder.GetStoreOrClient(provider), prefix, ClockOf(builder, provider)));
+            provider => new StoreDistributedCache(builder.GetStoreOrClient(provider), prefix, ClockOf(builder, provider)));
         return builder;
     }
 
@@ -75,14 +75,14 @@ public static class IntegrationExtensions
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         StoreConfigurationProvider settings = new();
         configuration.Add(settings);
-        SettingsProgress progress = new(builder.Key, prefix);
+        SettingsCatchUpTracker progress = new(builder.Key, prefix);
         builder.Services.AddSingleton(progress);
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
             ILogger logger = provider.GetRequiredService<ILogger<KeyValueStore>>();
-            SettingsFilter filter = new(settings, new OptionsProbe(builder.Services, provider), logger);
+            ValidatingSettingsPublisher filter = new(settings, new OptionsBindingTester(builder.Services, provider), logger);
             CancellationToken started = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted ?? new CancellationToken(canceled: true);
-            return new SettingsFeed(builder.GetStoreOrClient(provider), prefix, filter, progress, logger, started);
+            return new LiveSettingsWatcher(builder.GetStoreOrClient(provider), prefix, filter, progress, logger, started);
         });
         return builder;
     }
@@ -100,14 +100,15 @@ public static class IntegrationExtensions
     {
         ArgumentNullException.ThrowIfNull(protection);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
-        RaftKvBuilder store = new(protection.Services, key);
+        RaftKvBuilder storeBuilder = new(protection.Services, key);
         protection.Services.AddSingleton(new ConfidentialPrefix(prefix, key));
         protection.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
-            options.XmlRepository = new StoreKeyRing(store.GetStoreOrClient(provider), prefix, TimeProvider.System));
-        KeyRingPreload.TurnOff(protection.Services);
+            options.XmlRepository = new DataProtectionKeyRepository(storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System));
+        KeyRingPreloadSuppressor.DisablePreload(protection.Services);
         return protection;
     }
 
     private static TimeProvider ClockOf(RaftKvBuilder builder, IServiceProvider provider) =>
-        TestSettings.LeaseTimeOf(provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(builder.Key ?? Options.DefaultName), provider);
+        TestOptionOverrides.LeaseClockOf(
+            provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(builder.Key ?? Options.DefaultName), provider);
 }

@@ -71,7 +71,7 @@ public static class JobExtensions
         where TJob : class, IScheduledJob
     {
         ArgumentNullException.ThrowIfNull(builder);
-        JobDefinition job = Define(name, definition, options?.Missed ?? MissedRuns.RunOnce, options?.Timeout);
+        JobDefinition job = CreateDefinition(name, definition, options?.Missed ?? MissedRuns.RunOnce, options?.Timeout);
         string checkName = builder.Key is null ? $"raftkv-job-{name}" : $"raftkv-{builder.Key}-job-{name}";
         IServiceCollection services = builder.Services;
         if (services.Any(service => service.ServiceType == typeof(JobScheduler) && service.ServiceKey as string == checkName))
@@ -81,16 +81,16 @@ public static class JobExtensions
             builder.GetStoreOrClient(provider), job, $"{Environment.MachineName}/{Environment.ProcessId}",
             (run, cancel) => RunInScopeAsync<TJob>(provider, run, cancel),
             provider.GetService<TimeProvider>() ?? TimeProvider.System, provider.GetRequiredService<ILogger<IScheduledJob>>()));
-        services.AddSingleton<IHostedService>(provider => new JobService(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key)));
+        services.AddSingleton<IHostedService>(provider => new JobHostedService(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key)));
         services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
-            checkName, provider => new JobCheck(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key).IsSuspended),
+            checkName, provider => new JobHealthCheck(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key).IsSuspended),
             HealthStatus.Degraded, ["jobs"])));
         return builder;
 
         JobScheduler GetScheduler(IServiceProvider provider) => provider.GetRequiredKeyedService<JobScheduler>(checkName);
     }
 
-    private static JobDefinition Define(string name, ScheduleDefinition definition, MissedRuns missed, TimeSpan? timeout)
+    private static JobDefinition CreateDefinition(string name, ScheduleDefinition definition, MissedRuns missed, TimeSpan? timeout)
     {
         ArgumentNullException.ThrowIfNull(name);
         if (name.Length is 0 or > NameLengthMax || !name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.'))

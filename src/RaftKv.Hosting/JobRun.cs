@@ -5,7 +5,7 @@ namespace RaftKv.Hosting;
 /// <summary>One attempt to complete a due time of an <see cref="IScheduledJob"/>. This class is thread-safe.</summary>
 public sealed class JobRun
 {
-    private readonly CompletionWrites _writes = new();
+    private readonly CompletionTransactionBuilder _writes = new();
 
     /// <summary>Creates a run, for a unit test of a job. Nothing is committed; inspect <see cref="CompletionTransaction"/> instead.</summary>
     /// <param name="dueTime">The scheduled time.</param>
@@ -35,5 +35,5 @@ public sealed class JobRun
     public void CommitOnCompletion(Transaction transaction) => _writes.Add(transaction);
 
     /// <summary>Ends the run, and returns everything that it wants to commit as one transaction.</summary>
-    internal Transaction End() => _writes.End();
+    internal Transaction SealWrites() => _writes.Seal();
 }

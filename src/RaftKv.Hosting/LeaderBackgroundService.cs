@@ -44,7 +44,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        await LeaseReleaseGrace.WaitAsync(this).ConfigureAwait(false);
+        await LeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
     }
 
     /// <summary>Does the work while this replica is the leader.</summary>
@@ -59,12 +59,12 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     /// <inheritdoc/>
     protected sealed override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         BackgroundWorkGate gate = BackgroundWorkGate.Of(Store);
         if (!gate.Allows($"The leader service {GetType().Name}"))
             return;
-        byte[] instance = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
-        VersionedElection election = new(Store, ElectionName, instance, new HoldOptions { TimeToLive = TimeToLive });
+        byte[] replicaName = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
+        CrossVersionElection election = new(Store, ElectionName, replicaName, new HoldOptions { TimeToLive = TimeToLive });
         while (!stoppingToken.IsCancellationRequested)
         {
             try
@@ -77,7 +77,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
                     await RunLeadershipAsync(leadership).ConfigureAwait(false);
                 }
             }
-            catch (Exception failure) when (ObjectFaults.Find(failure) is { } faultPersists)
+            catch (Exception failure) when (ObjectFaultRegistry.Find(failure) is { } faultPersists)
             {
                 // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
@@ -85,7 +85,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
                     await Task.Delay(CampaignDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 while (faultPersists() && !stoppingToken.IsCancellationRequested);
             }
-            catch (Exception failure) when (TransientFailures.IsTransient(Store, failure))
+            catch (Exception failure) when (FailureClassifier.IsTransient(Store, failure))
             {
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
                 await Task.Delay(CampaignDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

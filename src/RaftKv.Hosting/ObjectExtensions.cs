@@ -53,8 +53,8 @@ public static class ObjectExtensions
         }
         services.AddKeyedSingleton(name, (provider, _) => open(builder.GetStore(provider)));
         services.TryAddSingleton(Get);
-        services.AddSingleton<ObjectHealth>(provider => new ObjectHealth<TState>(builder.Key, Get(provider)));
-        services.AddSingleton<IHostedService>(provider => new ObjectPreload<TState>(() => Get(provider)));
+        services.AddSingleton<ObjectReadinessProbe>(provider => new ObjectReadinessProbe<TState>(builder.Key, Get(provider)));
+        services.AddSingleton<IHostedService>(provider => new ObjectPreloadService<TState>(() => Get(provider)));
         services.AddSingleton(new ConfidentialPrefix(KeyPrefix, builder.Key));
         return builder;
 

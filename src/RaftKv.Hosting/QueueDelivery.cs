@@ -37,7 +37,7 @@ public sealed class QueueDelivery<T>
     /// <summary>The transactions passed to <see cref="CommitOnCompletion"/> so far, combined into one. A unit test can inspect or run it.</summary>
     public Transaction CompletionTransaction => Writes.Combine();
 
-    internal CompletionWrites Writes { get; } = new();
+    internal CompletionTransactionBuilder Writes { get; } = new();
 
     /// <summary>
     /// Adds a transaction that is committed atomically with the completion, after the handler has returned. Its writes happen exactly once for the

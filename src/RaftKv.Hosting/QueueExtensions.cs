@@ -33,12 +33,12 @@ public static class QueueExtensions
         QueueHandlerOptions handlerOptions = options ?? new QueueHandlerOptions();
         if (handlerOptions.FindProblem() is { } problem)
             throw new ArgumentException($"The handler of the queue '{name}' has an invalid option. {problem}", nameof(options));
-        Registration key = new(builder.Key, name, IsHandler: true);
+        QueueServiceKey key = new(builder.Key, name, IsHandler: true);
         if (!TryRegister(builder, key))
             throw new ArgumentException($"The queue '{name}' already has a handler. For more parallelism, raise ConcurrencyMax.", nameof(name));
         builder.Services.TryAddScoped<THandler>();
         builder.Services.AddKeyedSingleton(
-            key, (provider, _) => new HandlerSupervisor(name, handlerOptions.Timeout, ClockOf(provider), LoggerOf(provider)));
+            key, (provider, _) => new QueueHandlerSupervisor(name, handlerOptions.Timeout, ClockOf(provider), LoggerOf(provider)));
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
             QueueWorker<T> worker = new(
@@ -46,15 +46,15 @@ public static class QueueExtensions
                     HandleInScopeAsync<T, THandler>(provider, delivery, cancel),
                 LoggerOf(provider))
             {
-                Replica = $"{Environment.MachineName}/{Environment.ProcessId}",
-                Supervisor = provider.GetRequiredKeyedService<HandlerSupervisor>(key),
+                ReplicaName = $"{Environment.MachineName}/{Environment.ProcessId}",
+                Supervisor = provider.GetRequiredKeyedService<QueueHandlerSupervisor>(key),
             };
             return new QueueService(name, BackgroundWorkGate.Of(provider, builder.Key), worker.RunAsync);
         });
         builder.Services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
             builder.Key is null ? $"raftkv-queue-{name}" : $"raftkv-{builder.Key}-queue-{name}",
-            provider => new QueueCheck(
-                name, provider.GetRequiredKeyedService<HandlerSupervisor>(key),
+            provider => new QueueHealthCheck(
+                name, provider.GetRequiredKeyedService<QueueHandlerSupervisor>(key),
                 provider.GetRequiredKeyedService<QueueMetrics>(key with { IsHandler = false })),
             HealthStatus.Degraded, ["queues"])));
         return builder.AddQueueMetrics(name);
@@ -68,11 +68,12 @@ public static class QueueExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        Registration key = new(builder.Key, name, IsHandler: false);
+        QueueServiceKey key = new(builder.Key, name, IsHandler: false);
         if (TryRegister(builder, key))
         {
             builder.Services.AddLogging().AddKeyedSingleton(
-                key, (provider, _) => new QueueMetrics(builder.GetStoreOrClient(provider), builder.Key, name, ClockOf(provider), LoggerOf(provider)));
+                key, (provider, _) =>
+                    new QueueMetrics(builder.GetStoreOrClient(provider), builder.Key, name, ClockOf(provider), LoggerOf(provider)));
             builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<QueueMetrics>(key));
         }
         return builder;
@@ -82,9 +83,9 @@ public static class QueueExtensions
 
     private static ILogger<QueueService> LoggerOf(IServiceProvider provider) => provider.GetRequiredService<ILogger<QueueService>>();
 
-    private static bool TryRegister(RaftKvBuilder builder, Registration registration)
+    private static bool TryRegister(RaftKvBuilder builder, QueueServiceKey registration)
     {
-        if (builder.Services.Any(service => service.ServiceType == typeof(Registration) && registration.Equals(service.ImplementationInstance)))
+        if (builder.Services.Any(service => service.ServiceType == typeof(QueueServiceKey) && registration.Equals(service.ImplementationInstance)))
             return false;
         builder.Services.AddSingleton(registration);
         return true;
@@ -99,5 +100,5 @@ public static class QueueExtensions
             await scope.ServiceProvider.GetRequiredService<THandler>().HandleAsync(delivery, cancellationToken).ConfigureAwait(false);
     }
 
-    private sealed record Registration(string? StoreKey, string Name, bool IsHandler);
+    private sealed record QueueServiceKey(string? StoreKey, string Name, bool IsHandler);
 }

@@ -32,10 +32,10 @@ public sealed class QueueHandlerOptions
     internal TakeOptions ToTakeOptions() =>
         new() { AttemptsMax = AttemptsMax, TimeToLive = TimeToLive, WaitTimeout = System.Threading.Timeout.InfiniteTimeSpan };
 
-    internal TimeSpan DelayAfter(int attempt) => Backoff.Delay(RetryDelay, RetryDelayMax, attempt);
+    internal TimeSpan DelayAfterFailure(int attempt) => Backoff.Delay(RetryDelay, RetryDelayMax, attempt);
 
     /// <summary>The delay after an attempt that may have crashed its replica. That replica should be back before another tries the item.</summary>
-    internal TimeSpan DelayAfterUnfinished(int attempt) => Backoff.Delay(2 * TimeToLive, 60 * TimeToLive, attempt);
+    internal TimeSpan DelayAfterCrash(int attempt) => Backoff.Delay(2 * TimeToLive, 60 * TimeToLive, attempt);
 
     /// <summary>Describes the first option that is out of range, or returns null.</summary>
     internal string? FindProblem() =>

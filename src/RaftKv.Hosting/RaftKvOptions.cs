@@ -245,7 +245,7 @@ public sealed class RaftKvOptions
     public TimeProvider? LeaseTimeProvider { get; set; }
 
     /// <summary>The section that the options were read from.</summary>
-    internal string Section { get; set; } = "RaftKv";
+    internal string SectionPath { get; set; } = "RaftKv";
 
     /// <summary>One error message for each configuration value that could not be read.</summary>
     internal List<string> ParseErrors { get; } = [];

@@ -21,8 +21,8 @@ namespace RaftKv.Node;
 /// </remarks>
 public sealed class ClusterMembers
 {
-    private readonly Func<RaftStatus> _status;
-    private readonly Func<MembershipChange, CancellationToken, Task> _change;
+    private readonly Func<RaftStatus> _getStatus;
+    private readonly Func<MembershipChange, CancellationToken, Task> _applyChange;
 
     /// <summary>
     /// For nodes that do not run in a <see cref="RaftNode"/>, as in simulations. Changes are not forwarded: a follower rejects them with a leader
@@ -38,13 +38,13 @@ public sealed class ClusterMembers
     /// <param name="status">Returns the Raft status.</param>
     /// <param name="change">Executes a change.</param>
     internal ClusterMembers(Func<RaftStatus> status, Func<MembershipChange, CancellationToken, Task> change) =>
-        (_status, _change) = (status, change);
+        (_getStatus, _applyChange) = (status, change);
 
     /// <summary>Returns the members in ascending order of ID, at most one tick out of date. Only the leader knows their progress.</summary>
     public IReadOnlyList<ClusterMember> List()
     {
-        RaftStatus status = _status();
-        return [.. status.Configuration.Members().Select(member => Describe(member, status))];
+        RaftStatus status = _getStatus();
+        return [.. status.Configuration.Members().Select(member => ToClusterMember(member, status))];
     }
 
     /// <summary>
@@ -81,7 +81,7 @@ public sealed class ClusterMembers
     /// </exception>
     public Task MoveLeaderAsync(NodeId node, CancellationToken cancellationToken = default) =>
         List().Any(member => member.NodeId == node && member.Kind == MemberKind.Voter)
-            ? ChangeAsync(MembershipChange.HandOver(node), cancellationToken)
+            ? ChangeAsync(MembershipChange.TransferLeadership(node), cancellationToken)
             : Task.FromException(
                 new RaftKvException($"Member {node} cannot become the leader, because it is not a voter that stores data.", WriteOutcome.NotApplied)
                 { Error = RaftKvError.InvalidTarget });
@@ -90,10 +90,10 @@ public sealed class ClusterMembers
     public Task ChangeAsync(MembershipChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
-        return cancellationToken.IsCancellationRequested ? Task.FromCanceled(cancellationToken) : _change(change, cancellationToken);
+        return cancellationToken.IsCancellationRequested ? Task.FromCanceled(cancellationToken) : _applyChange(change, cancellationToken);
     }
 
-    private static ClusterMember Describe(NodeId member, RaftStatus status)
+    private static ClusterMember ToClusterMember(NodeId member, RaftStatus status)
     {
         Configuration configuration = status.Configuration;
         PeerStatus? peer = null;
@@ -104,7 +104,7 @@ public sealed class ClusterMembers
         return new ClusterMember
         {
             NodeId = member,
-            Kind = MemberKinds.Of(member, configuration),
+            Kind = MemberKindResolver.Of(member, configuration),
             Address = MemberEndPoint.TryParse(configuration.AddressOf(member) ?? "", out EndPoint? address) ? address : null,
             IsLeader = member == status.Leader,
             IsActive = isSelfLeading ? true : peer?.Active,

@@ -42,7 +42,7 @@ public static class ClusterRecovery
         string dataDirectory, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
-        return StorageGuard.Run(() => ForceNewCluster(
+        return StorageExceptionTranslator.Run(() => ForceNewCluster(
             OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectory(dataDirectory), owns: true, null, newClusterId, machineApplied));
     }
 
@@ -52,7 +52,7 @@ public static class ClusterRecovery
         IStorageDirectory storage, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
     {
         ArgumentNullException.ThrowIfNull(storage);
-        return StorageGuard.Run(() => ForceNewCluster(storage, owns: false, null, newClusterId, machineApplied));
+        return StorageExceptionTranslator.Run(() => ForceNewCluster(storage, owns: false, null, newClusterId, machineApplied));
     }
 
     /// <summary>Forces a new cluster in the data directory and log that the options specify.</summary>
@@ -64,9 +64,9 @@ public static class ClusterRecovery
         RaftNodeOptions options, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
     {
         ArgumentNullException.ThrowIfNull(options);
-        if (OptionsCheck.DirectoryOptionErrors(options).FirstOrDefault() is { } error)
+        if (NodeOptionsValidator.DirectoryOptionErrors(options).FirstOrDefault() is { } error)
             throw InvalidOptions(error);
-        return StorageGuard.Run(() => ForceNewCluster(
+        return StorageExceptionTranslator.Run(() => ForceNewCluster(
             options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NotMemberDirectory(options.DataDirectory!),
             owns: options.Storage is null, options, newClusterId, machineApplied));
     }
@@ -82,13 +82,13 @@ public static class ClusterRecovery
     public static string? FindLogDirectory(string dataDirectory, string? logDirectory)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
-        return StorageGuard.Run(() =>
+        return StorageExceptionTranslator.Run(() =>
         {
             using IStorageDirectory root = OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectory(dataDirectory);
             NodeIdentity? identity = IdentityFile.Read(root);
-            if (identity?.Log?.StoreIdentity is not null)
+            if (identity?.ExternalLogLocation?.StoreIdentity is not null)
                 return null;
-            string? path = identity?.Log is null ? null : logDirectory ?? LogDirectory.RecordedPath(root, identity);
+            string? path = identity?.ExternalLogLocation is null ? null : logDirectory ?? LogDirectory.RecordedPath(root, identity);
             using LogDirectory found = LogDirectory.Open(root, identity, path);
             return found.Files.Path;
         });
@@ -132,7 +132,7 @@ public static class ClusterRecovery
     /// </exception>
     public static void Found(RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
     {
-        OptionsCheck.Require(options);
+        NodeOptionsValidator.ThrowIfInvalid(options);
         ArgumentNullException.ThrowIfNull(groups);
         if (groups.Count == 0)
             throw InvalidOptions("At least one group is required to bootstrap a cluster from existing state.");
@@ -143,11 +143,11 @@ public static class ClusterRecovery
         options = options.WithoutPeers();
         if (options.WaitsToJoin)
             throw InvalidOptions("A member that joins a cluster gets its state from that cluster, and cannot bootstrap a new cluster.");
-        StorageGuard.Run(() =>
+        StorageExceptionTranslator.Run(() =>
         {
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);
             using DataDirectory directory = DataDirectory.Acquire(root, owns: options.Storage is null);
-            SeededDirectory.Create(directory, options, groups);
+            DataDirectorySeeder.Create(directory, options, groups);
             return directory;
         });
     }
@@ -160,33 +160,33 @@ public static class ClusterRecovery
         Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
     {
         using DataDirectory directory = DataDirectory.Acquire(root, owns);
-        if (!OptionsCheck.IsClusterId(newClusterId))
+        if (!NodeOptionsValidator.IsValidClusterId(newClusterId))
             throw InvalidOptions("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
-        NodeIdentity announced = IdentityFile.ReadNext(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectory(root.Path);
-        directory.FindLog(options ?? new RaftNodeOptions { LogDirectory = LogDirectory.RecordedPath(root, announced) });
-        if (IdentityFile.ReadNext(root) is not null && announced.ClusterId == newClusterId)
+        NodeIdentity latestIdentity = IdentityFile.ReadPending(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectory(root.Path);
+        directory.OpenLogLocation(options ?? new RaftNodeOptions { LogDirectory = LogDirectory.RecordedPath(root, latestIdentity) });
+        if (IdentityFile.ReadPending(root) is not null && latestIdentity.ClusterId == newClusterId)
         {
             string oldClusterId = IdentityFile.Read(root)?.ClusterId ?? newClusterId;
-            ForcedNewCluster.Finish(directory);
-            return Report(oldClusterId, announced, []);
+            ForceNewClusterOperation.ResumeIfInterrupted(directory);
+            return CreateResult(oldClusterId, latestIdentity, []);
         }
-        ForcedNewCluster.Finish(directory);
+        ForceNewClusterOperation.ResumeIfInterrupted(directory);
         NodeIdentity current = IdentityFile.Read(root)!;
         if (current.ClusterId == newClusterId)
             throw InvalidOptions($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
         using WriteAheadLog log = directory.OpenCurrentLog();
-        List<ForcedNewCluster.GroupInspection> groups =
-            [.. ForcedNewCluster.InspectGroups(log, current.NodeId, CreateAppliedReader(directory, machineApplied))];
-        if (groups.TrueForAll(found => found.Obstacle is not null))
+        List<ForceNewClusterOperation.GroupInspection> groups =
+            [.. ForceNewClusterOperation.InspectGroups(log, current.NodeId, CreateAppliedReader(directory, machineApplied))];
+        if (groups.TrueForAll(found => found.SkipReason is not null))
         {
-            string reason = groups.Count == 0 ? "has never run" : groups[0].Obstacle!;
+            string reason = groups.Count == 0 ? "has never run" : groups[0].SkipReason!;
             throw new RaftKvException(
                 $"Member {current.NodeId} in {root.Path} cannot form a new cluster alone: it {reason}.", WriteOutcome.NotApplied)
             { Error = RaftKvError.WrongDirectory };
         }
-        NodeIdentity next = current with { ClusterId = newClusterId };
-        ForcedNewCluster.Begin(root, log, next, groups);
-        return Report(current.ClusterId, next, groups);
+        NodeIdentity newIdentity = current with { ClusterId = newClusterId };
+        ForceNewClusterOperation.Begin(root, log, newIdentity, groups);
+        return CreateResult(current.ClusterId, newIdentity, groups);
     }
 
     private static Func<GroupId, LogPosition>? CreateAppliedReader(
@@ -198,14 +198,15 @@ public static class ClusterRecovery
             return machineApplied(group, files);
         };
 
-    private static ForcedCluster Report(string oldClusterId, NodeIdentity next, IReadOnlyList<ForcedNewCluster.GroupInspection> groups) => new()
+    private static ForcedCluster CreateResult(
+        string oldClusterId, NodeIdentity newIdentity, IReadOnlyList<ForceNewClusterOperation.GroupInspection> groups) => new()
     {
         OldClusterId = oldClusterId,
-        NewClusterId = next.ClusterId,
-        NodeId = next.NodeId,
-        Groups = [.. groups.Where(found => found.Obstacle is null)
+        NewClusterId = newIdentity.ClusterId,
+        NodeId = newIdentity.NodeId,
+        Groups = [.. groups.Where(found => found.SkipReason is null)
             .Select(found => new ForcedGroup(found.Group, found.Restored.Last, found.Restored.HardState.Commit))],
-        GroupsLeft = [.. groups.Where(found => found.Obstacle is not null).Select(found => found.Group)],
+        GroupsLeft = [.. groups.Where(found => found.SkipReason is not null).Select(found => found.Group)],
     };
 
     private static RaftKvException NotMemberDirectory(string path) =>

@@ -12,7 +12,7 @@ namespace RaftKv.Node;
 public interface IRaftNode
 {
     /// <summary>The maximum size of a datagram, in bytes.</summary>
-    const int DatagramBytesMax = DatagramFrame.DatagramBytesMax;
+    const int DatagramBytesMax = DatagramFrameCodec.DatagramBytesMax;
 
     /// <summary>The node's clock, which is virtual in a simulation.</summary>
     TimeProvider Time => TimeProvider.System;

@@ -35,12 +35,12 @@ public static class MemberLookup
             Certificates = certificates,
             Seed = 0,
         };
-        MembershipRequest request = new(new GroupId(0), MembershipChange.Lookup(address));
-        MembershipClient client = new(new Connector(options, static () => ""));
+        MembershipRequest request = new(new GroupId(0), MembershipChange.LookupByAddress(address));
+        MembershipClient client = new(new PeerConnector(options, static () => ""));
         MembershipCallResult reply = await DedicatedThread
             .RunAsync("RaftKv lookup", () => client.Send(NodeId.None, through, request, cancellationToken)).InPlace();
         if (reply.Response is { } response)
-            return response.Verdict == MembershipVerdict.Done ? response.Leader : null;
+            return response.Status == MembershipResponseStatus.Done ? response.Leader : null;
         throw new RaftKvException($"The lookup at {through} failed: {reply.Reason}.", WriteOutcome.NotApplied)
         {
             Error = reply.Code == RefusalCode.WrongCluster ? RaftKvError.InvalidOptions : RaftKvError.Timeout,

@@ -17,7 +17,7 @@ namespace RaftKv.Node;
 public sealed class NodeHost : IAsyncDisposable
 {
     private readonly RaftNodeOptions _options;
-    private readonly HostParts _parts;
+    private readonly HostRuntime _parts;
     private readonly Lock _lock = new();
 
     // Null while a group is being opened.
@@ -26,9 +26,9 @@ public sealed class NodeHost : IAsyncDisposable
 
     // Operations that open or forget groups. They use the directory, so the host stays open until they finish.
     private readonly HashSet<Task> _inFlight = [];
-    private Task? _disposing;
+    private Task? _disposeTask;
 
-    private NodeHost(RaftNodeOptions options, HostParts parts)
+    private NodeHost(RaftNodeOptions options, HostRuntime parts)
     {
         _options = options;
         _parts = parts;
@@ -61,7 +61,7 @@ public sealed class NodeHost : IAsyncDisposable
             lock (_lock)
             {
                 RequireOpen();
-                return GroupNumbers.Stored(_parts.Log);
+                return WalGroupIdMapper.ListStoredGroups(_parts.Log);
             }
         }
     }
@@ -77,12 +77,13 @@ public sealed class NodeHost : IAsyncDisposable
     /// <exception cref="RaftKvException">The host cannot start; see the message.</exception>
     public static async Task<NodeHost> OpenAsync(RaftNodeOptions options, CancellationToken cancellationToken = default)
     {
-        OptionsCheck.Require(options);
+        NodeOptionsValidator.ThrowIfInvalid(options);
         if (options.UsesDiscovery)
             throw InvalidOptions("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
         cancellationToken.ThrowIfCancellationRequested();
-        HostParts parts = await DedicatedThread.RunAsync("RaftKv opening", () => StorageGuard.Run(() => HostParts.Open(options))).InPlace();
-        parts.ShareLog();
+        HostRuntime parts = await DedicatedThread.RunAsync(
+            "RaftKv opening", () => StorageExceptionTranslator.Run(() => HostRuntime.Open(options))).InPlace();
+        parts.EnableSharedLogCompaction();
         parts.Start();
         NodeHost host = new(options, parts);
         _ = parts.WorkThreads.RunAsync(host.CloseWhenFaultedAsync);
@@ -141,9 +142,9 @@ public sealed class NodeHost : IAsyncDisposable
     /// <exception cref="RaftKvException">The group is running, or the deletion failed. Repeating the call completes it.</exception>
     public async Task ForgetGroupAsync(GroupId group, CancellationToken cancellationToken = default)
     {
-        InitialConfiguration.RequireValidGroupId(group);
-        Reserve(group, "is running on this host; stop it before you call ForgetGroupAsync");
-        bool Forget() => StorageGuard.Run(() =>
+        InitialConfigurationFactory.RequireValidGroupId(group);
+        ReserveGroupId(group, "is running on this host; stop it before you call ForgetGroupAsync");
+        bool Forget() => StorageExceptionTranslator.Run(() =>
         {
             _parts.DeleteGroup(group);
             return true;
@@ -163,20 +164,21 @@ public sealed class NodeHost : IAsyncDisposable
     public ValueTask DisposeAsync()
     {
         lock (_lock)
-            _disposing ??= _parts.WorkThreads.RunAsync(() => CloseAsync(null));
-        return new ValueTask(_disposing);
+            _disposeTask ??= _parts.WorkThreads.RunAsync(() => CloseAsync(null));
+        return new ValueTask(_disposeTask);
     }
 
     private async Task<RaftNode> OpenGroupAsync(
         GroupId group, IReadOnlyCollection<NodeId> members, Func<EntryStore, IStateMachine> openMachine, CancellationToken cancellationToken)
     {
-        NodeId[] initialMembers = InitialConfiguration.Members(group, members, _options);
-        Reserve(group, "is already running on this host");
-        GroupParts Open() =>
-            StorageGuard.Run(() => new GroupParts(group, initialMembers, _options, _parts, openMachine, ownsHost: false)).RequireFormat();
+        NodeId[] initialMembers = InitialConfigurationFactory.ResolveMembers(group, members, _options);
+        ReserveGroupId(group, "is already running on this host");
+        GroupRuntime Open() =>
+            StorageExceptionTranslator.Run(() => new GroupRuntime(group, initialMembers, _options, _parts, openMachine, ownsHost: false))
+                .RequireSupportedFormat();
         try
         {
-            GroupParts parts = await TrackAsync(Open, cancellationToken).InPlace();
+            GroupRuntime parts = await TrackAsync(Open, cancellationToken).InPlace();
             RaftNode node = new(_options, parts);
             Register(group, node);
             parts.Start();
@@ -190,14 +192,14 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    private void Reserve(GroupId group, string refusal)
+    private void ReserveGroupId(GroupId group, string refusal)
     {
         lock (_lock)
         {
             RequireOpen();
             if (_groups.TryGetValue(group, out RaftNode? node) && node?.Stopped.IsCompleted != true)
                 throw InvalidOptions($"Group {group} {refusal}.");
-            if (node is { IsWritten: false })
+            if (node is { AreWritesDone: false })
                 throw PendingWritesError(group);
             _groups[group] = null;
         }
@@ -229,7 +231,7 @@ public sealed class NodeHost : IAsyncDisposable
 
     private void RequireOpen()
     {
-        if (_disposing is not null)
+        if (_disposeTask is not null)
             throw StopReasons.Stopped();
     }
 
@@ -237,8 +239,8 @@ public sealed class NodeHost : IAsyncDisposable
     {
         RaftKvException error = await _parts.Faulted.ConfigureAwait(true);
         lock (_lock)
-            _disposing ??= _parts.WorkThreads.RunAsync(() => CloseAsync(error));
-        await _disposing.ConfigureAwait(true);
+            _disposeTask ??= _parts.WorkThreads.RunAsync(() => CloseAsync(error));
+        await _disposeTask.ConfigureAwait(true);
     }
 
     private async Task CloseAsync(RaftKvException? error)
@@ -256,7 +258,7 @@ public sealed class NodeHost : IAsyncDisposable
             // Close the host even if a state machine throws while stopping. Operations in flight report their errors to their own callers.
             await Task.WhenAll(inFlight).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             await _parts.CloseAsync().ConfigureAwait(true);
-            _parts.Unlock();
+            _parts.UnlockDirectory();
             _stopped.TrySetResult(error);
         }
     }

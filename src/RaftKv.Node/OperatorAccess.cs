@@ -33,9 +33,9 @@ public sealed class OperatorAccess
     public IOperatorConnection Connect(EndPoint address, TimeSpan patience, CancellationToken cancellationToken = default)
     {
         string addressText = MemberEndPoint.Format(address);
-        if (!OptionsCheck.IsClusterId(ClusterId))
+        if (!NodeOptionsValidator.IsValidClusterId(ClusterId))
             throw Failure(RaftKvError.InvalidOptions, $"'{ClusterId}' is not a valid cluster name.");
-        (OperatorConnection? connection, Refusal? refusal) = Attempt(address, patience, isSecured: true, cancellationToken);
+        (OperatorConnection? connection, HandshakeRefusal? refusal) = TryConnect(address, patience, isSecured: true, cancellationToken);
         if (connection is not null)
             return connection;
 
@@ -43,14 +43,15 @@ public sealed class OperatorAccess
         bool lacksTls = refusal!.Code == RefusalCode.TlsFailed;
         if (lacksTls)
         {
-            (connection, Refusal? plain) = Attempt(address, patience, isSecured: false, cancellationToken);
+            (connection, HandshakeRefusal? plain) = TryConnect(address, patience, isSecured: false, cancellationToken);
             connection?.Dispose();
             refusal = plain is { IsRemote: true, Code: not RefusalCode.TlsRequired } ? plain : refusal;
         }
-        throw Explain(addressText, refusal, lacksTls);
+        throw CreateRefusalError(addressText, refusal, lacksTls);
     }
 
-    private (OperatorConnection? Connection, Refusal? Refusal) Attempt(EndPoint address, TimeSpan timeout, bool isSecured, CancellationToken token)
+    private (OperatorConnection? Connection, HandshakeRefusal? Refusal) TryConnect(
+        EndPoint address, TimeSpan timeout, bool isSecured, CancellationToken token)
     {
         // The transport's options require a listener, although an operator accepts no connections.
         using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
@@ -62,14 +63,14 @@ public sealed class OperatorAccess
             ClusterId = ClusterId,
             Peers = new Dictionary<NodeId, EndPoint>(),
             Listener = unused,
-            Connections = Connections,
+            ConnectionProvider = Connections,
             Certificates = isSecured ? Certificates : null,
             SharedSecret = isSecured ? trimmed : null,
             PreviousSharedSecret = isSecured && trimmed != SharedSecret ? SharedSecret : null,
-            EncryptsBySecret = isSecured && SharedSecret is not null,
+            RequiresSelfSignedTls = isSecured && SharedSecret is not null,
             Seed = 0,
         };
-        (PeerConnection? connection, Refusal? refusal) = new Connector(options, static () => "")
+        (PeerConnection? connection, HandshakeRefusal? refusal) = new PeerConnector(options, static () => "")
             .TryConnect(NodeId.None, address, ConnectionPurpose.Operator, token);
         if (connection is null)
             return (null, refusal);
@@ -83,11 +84,11 @@ public sealed class OperatorAccess
         {
             opened.Dispose();
             token.ThrowIfCancellationRequested();
-            return (null, opened.Refusal ?? new Refusal(e.Message));
+            return (null, opened.Refusal ?? new HandshakeRefusal(e.Message));
         }
     }
 
-    private RaftKvException Explain(string addressText, Refusal refusal, bool lacksTls)
+    private RaftKvException CreateRefusalError(string addressText, HandshakeRefusal refusal, bool lacksTls)
     {
         // Older releases cannot read the handshake of an operator, and do not use TLS if they have a secret.
         if (refusal.IsRemote && (refusal.Code == RefusalCode.Malformed || (lacksTls && refusal.Code == RefusalCode.SecretMissing)))
@@ -96,7 +97,7 @@ public sealed class OperatorAccess
                 RaftKvError.FormatNotSpoken,
                 $"The member at {addressText} runs an older release, which does not accept operator connections. Upgrade it.");
         }
-        string reason = refusal.Reason.TrimEnd('.');
+        string reason = refusal.TextWithoutPrefix.TrimEnd('.');
         string? advice = refusal.Code switch
         {
             RefusalCode.OperatorsNotServed => "does not accept operator connections on this port. A server accepts them on its client port. "

@@ -16,9 +16,9 @@ namespace RaftKv.Node;
 public sealed class RaftNode : IRaftNode, IAsyncDisposable
 {
     private readonly RaftNodeOptions _options;
-    private readonly GroupParts _parts;
+    private readonly GroupRuntime _parts;
 
-    internal RaftNode(RaftNodeOptions options, GroupParts parts)
+    internal RaftNode(RaftNodeOptions options, GroupRuntime parts)
     {
         _options = options;
         _parts = parts;
@@ -62,10 +62,10 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// </summary>
     public Task Recovered => _parts.Recovered;
 
-    /// <inheritdoc cref="GroupParts.AreWritesDone"/>
-    internal bool IsWritten => _parts.AreWritesDone;
+    /// <inheritdoc cref="GroupRuntime.AreWritesDone"/>
+    internal bool AreWritesDone => _parts.AreWritesDone;
 
-    /// <inheritdoc cref="GroupParts.IsConfiguredInitialMember"/>
+    /// <inheritdoc cref="GroupRuntime.IsConfiguredInitialMember"/>
     internal bool IsConfiguredInitialMember => _parts.IsConfiguredInitialMember;
 
     /// <summary>Starts a node with an existing state machine, which is in memory or has its own storage.</summary>
@@ -89,11 +89,11 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public static async Task<RaftNode> StartAsync(
         RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine, CancellationToken cancellationToken = default)
     {
-        OptionsCheck.Require(options);
+        NodeOptionsValidator.ThrowIfInvalid(options);
         ArgumentNullException.ThrowIfNull(openMachine);
         // Opening reads the whole log, which may take seconds, so it does not run on the caller's thread.
         cancellationToken.ThrowIfCancellationRequested();
-        GroupParts parts = await DedicatedThread.RunAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
+        GroupRuntime parts = await DedicatedThread.RunAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
         parts.Host.Start();
         parts.Start();
         return new RaftNode(parts.Host.Options, parts);
@@ -161,7 +161,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (cancellationToken.IsCancellationRequested)
             return Task.FromCanceled<NodeId>(cancellationToken);
-        TransferTask transfer = new(target);
+        LeadershipTransferTask transfer = new(target);
         _parts.Post(transfer, isOnlyRequest: true);
         return transfer.Task.WaitAsync(cancellationToken);
     }
@@ -173,11 +173,11 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// stops first.
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
-        _parts.Publisher.WaitForLeaderAsync(_options.RequestTimeout, _parts.Host.Time, _parts.Host.Outages, cancellationToken);
+        _parts.Publisher.WaitForLeaderAsync(_options.RequestTimeout, _parts.Host.Time, _parts.Host.DescribeUnreachablePeers, cancellationToken);
 
     /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        _parts.Publisher.Leaders.WaitForChangeAsync(known, cancellationToken);
+        _parts.Publisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken);
 
     /// <summary>
     /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its voter role.
@@ -245,7 +245,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// </summary>
     /// <param name="handler">Serves one connection.</param>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    public void ServeOperators(OperatorHandler handler) => _parts.Host.Operators = handler;
+    public void ServeOperators(OperatorHandler handler) => _parts.Host.OperatorRequestHandler = handler;
 
     /// <summary>Returns the recent performance of the disk.</summary>
     public DiskStatus GetDiskStatus()
@@ -254,16 +254,16 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         return new DiskStatus { Flushes = flushes, MedianFlushTime = median, IsShortOfSpace = ((IRaftNode)this).IsShortOfSpace };
     }
 
-    bool IRaftNode.IsShortOfSpace => _parts.IsShortOfSpace || _parts.Host.Disk.IsFull;
+    bool IRaftNode.IsShortOfSpace => _parts.IsShortOfSpace || _parts.Host.Disk.IsDiskFull;
 
-    /// <inheritdoc cref="Driver.DrainedInput"/>
+    /// <inheritdoc cref="Driver.DrainCompletedInput"/>
     internal Task WaitUntilMayCloseAsync() => _parts.WaitUntilMayCloseAsync();
 
-    /// <inheritdoc cref="Driver.GraceEndedInput"/>
-    internal void EndGrace() => _parts.EndGrace();
+    /// <inheritdoc cref="Driver.ShutdownTimeoutInput"/>
+    internal void EndGracePeriod() => _parts.EndGracePeriod();
 
     /// <summary>Describes what is known about why there is no leader.</summary>
-    internal string ExplainNoLeader() => _parts.Publisher.Explain(_parts.Host.Outages());
+    internal string ExplainNoLeader() => _parts.Publisher.ExplainNoLeader(_parts.Host.DescribeUnreachablePeers());
 
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 
@@ -271,21 +271,22 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         _parts.Publisher.WaitUntilAsync(condition, cancellationToken);
 
     // Opens a host that runs only this group.
-    private static GroupParts Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
+    private static GroupRuntime Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
     {
-        HostParts? host = null;
+        HostRuntime? host = null;
         try
         {
-            host = StorageGuard.Run(() => HostParts.Open(options));
-            return StorageGuard.Run(() => new GroupParts(
-                default, host.Options.AllMembers(), host.Options, host, host.MachineFactory(default, openMachine), ownsHost: true)).RequireFormat();
+            host = StorageExceptionTranslator.Run(() => HostRuntime.Open(options));
+            return StorageExceptionTranslator.Run(() => new GroupRuntime(
+                default, host.Options.AllMembers(), host.Options, host, host.MachineFactory(default, openMachine),
+                ownsHost: true)).RequireSupportedFormat();
         }
         catch
         {
             if (host is not null)
             {
                 host.WorkThreads.RunAsync(host.CloseAsync).Wait();
-                host.Unlock();
+                host.UnlockDirectory();
             }
             throw;
         }
@@ -305,48 +306,48 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
             return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.TooLarge,
                 $"The command has {payload.Length} bytes, but at most {_options.PayloadBytesMax} are allowed."));
         }
-        if (_parts.Host.Disk.IsFull && (Leader is null || Leader == NodeId))
+        if (_parts.Host.Disk.IsDiskFull && (Leader is null || Leader == NodeId))
         {
-            return ValueTask.FromException<CommandResult>(DiskRefusal(
+            return ValueTask.FromException<CommandResult>(DiskFullError(
                 "The disk has no space for the log, and no other member is the leader and can take the write. Free disk space."));
         }
         if (_parts.LacksSpaceFor(payload))
         {
-            return ValueTask.FromException<CommandResult>(DiskRefusal(
+            return ValueTask.FromException<CommandResult>(DiskFullError(
                 "The disk is nearly full, so only commands that free space are accepted. Delete keys and compact, or free disk space."));
         }
         if (_parts.Host.Memory.Entries.IsFull && (Leader is null || Leader == NodeId))
             return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "The disk cannot keep up with the writes."));
-        if (!_parts.ProposalLimit.TryEnter(payload.Length))
+        if (!_parts.ProposalLimiter.TryEnter(payload.Length))
             return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "Too many writes are pending."));
         ProposalTask proposal =
-            ProposalTask.Begin(payload.Span, _parts.ProposalLimit, _parts.Host.Metrics, _parts.Envelopes, completesOnCommit);
+            ProposalTask.Begin(payload.Span, _parts.ProposalLimiter, _parts.Host.Metrics, _parts.Envelopes, completesOnCommit);
         proposal.CancelWith(cancellationToken);
         ValueTask<CommandResult> completion = proposal.Task;
-        _parts.Post(proposal, _parts.ProposalLimit.Count == 1);
+        _parts.Post(proposal, _parts.ProposalLimiter.Count == 1);
         return completion;
     }
 
     private ValueTask ReadBarrier(CancellationToken cancellationToken)
     {
-        if (_parts.Host.ReadThreads.QueueLength >= _options.PendingReadsMax || !_parts.ReadLimit.TryEnter(0))
+        if (_parts.Host.ReadThreads.QueueLength >= _options.PendingReadsMax || !_parts.ReadLimiter.TryEnter(0))
             return ValueTask.FromException(Refusal(RaftKvError.Busy, "Too many reads are pending."));
-        ReadTask read = ReadTask.Begin(_parts.ReadLimit, _parts.Host.Metrics);
+        ReadTask read = ReadTask.Begin(_parts.ReadLimiter, _parts.Host.Metrics);
         read.CancelWith(cancellationToken);
         ValueTask completion = read.Task;
-        _parts.Post(read, _parts.ReadLimit.Count == 1);
+        _parts.Post(read, _parts.ReadLimiter.Count == 1);
         return completion;
     }
 
     // The inner exception distinguishes a full disk from a store that has reached its quota.
-    private RaftKvException DiskRefusal(string message) => Refusal(RaftKvError.NoSpace, message, new Storage.StorageFullException(message));
+    private RaftKvException DiskFullError(string message) => Refusal(RaftKvError.NoSpace, message, new Storage.StorageFullException(message));
 
     private RaftKvException Refusal(RaftKvError error, string message, Exception? inner = null)
     {
         // Report the stop instead. A stopped node never frees its memory or its disk, so a caller would retry Busy or NoSpace in vain.
         if (error != RaftKvError.TooLarge && Status.StopReason is { } reason)
             return new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
-        _parts.Host.Metrics.Refused(error);
+        _parts.Host.Metrics.RecordRefusedRequest(error);
         return new RaftKvException(message, WriteOutcome.NotApplied, Leader, inner) { Error = error };
     }
 }

@@ -25,7 +25,7 @@ public sealed class RaftNodeOptions
 {
     internal const int LogSegmentBytesMin = 64 * 1024;
 
-    private readonly ConfiguredOptions _configured = new();
+    private readonly OptionSectionParser _sectionParser = new();
     private readonly LogFormatRange? _formats;
     private NodeId _nodeId = new(1);
     private bool _ignoresPeers;
@@ -100,7 +100,7 @@ public sealed class RaftNodeOptions
     /// Without <see cref="Listen"/>, the node listens on the first of these ports that is free: on loopback if all entries are loopback addresses,
     /// and otherwise on all interfaces. docs/internals/members.md explains when a cluster is bootstrapped.
     /// </remarks>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public string? Peers { get; init; }
 
     /// <summary>A custom source of the replicas' addresses, to use instead of <see cref="Peers"/>. It can be set only in code.</summary>
@@ -174,13 +174,13 @@ public sealed class RaftNodeOptions
     /// Default 10 s; more than 0, and effectively at least two election timeouts. Too small: voters are replaced during pauses. Too large: fault
     /// tolerance stays reduced for longer.
     /// </value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = 1, RangeText = "more than 0")]
     public TimeSpan ReplaceVoterAfter { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>With <see cref="Peers"/>, how long a learner may be unreachable before it is removed. It can join again.</summary>
     /// <value>Default 2 minutes; more than 0, and effectively at least two election timeouts. The cluster is degraded meanwhile.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = 1, RangeText = "more than 0")]
     public TimeSpan RemoveMemberAfter { get; init; } = TimeSpan.FromMinutes(2);
 
@@ -190,7 +190,7 @@ public sealed class RaftNodeOptions
     /// An election starts after <see cref="ElectionTicks"/> ticks without a heartbeat. Too small: elections during pauses of the process or the disk.
     /// Too large: slow failover.
     /// </remarks>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = TimeSpan.TicksPerMillisecond, Max = 10 * TimeSpan.TicksPerSecond, RangeText = "between 1 ms and 10 s")]
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
@@ -244,7 +244,7 @@ public sealed class RaftNodeOptions
 
     /// <summary>How long a proposal or a read may take before it fails, rounded up to whole ticks.</summary>
     /// <value>Default 5 s; at least one tick. Too small: writes fail with <see cref="WriteOutcome.Unknown"/> during a failover.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a stop waits for requests in flight and for the leadership transfer, rounded up to whole ticks.</summary>
@@ -252,13 +252,13 @@ public sealed class RaftNodeOptions
     /// Default 5 s; 0 to one hour. Too small: writes in flight fail with <see cref="WriteOutcome.Unknown"/>, and the other members need an election
     /// to replace their leader. Too large: without a quorum, a stop lasts until its requests time out.
     /// </value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = 0, Max = TimeSpan.TicksPerHour, RangeText = "between 0 and one hour")]
     public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The largest payload of one proposal.</summary>
     /// <value>Bytes; default 1.5 MiB; 1 to 64 MiB. Larger ones fail with <see cref="RaftKvError.TooLarge"/>.</value>
-    [Setting(Min = 1, Max = Command.PayloadBytesLimit)]
+    [Setting(Min = 1, Max = Command.ConfigurablePayloadBytesMax)]
     public int PayloadBytesMax { get; init; } = 3 * 512 * 1024;
 
     /// <summary>How many proposals may wait on this node for their results.</summary>
@@ -383,7 +383,7 @@ public sealed class RaftNodeOptions
     /// Default 5 s; 0 for never, and otherwise one tick to one day. Too small: more reading and hashing. Too large: a full comparison takes longer.
     /// Use the same value on all members.
     /// </value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = 0, Max = TimeSpan.TicksPerDay, RangeText = "between 0 and one day")]
     public TimeSpan AttestationInterval { get; init; } = TimeSpan.FromSeconds(5);
 
@@ -397,14 +397,14 @@ public sealed class RaftNodeOptions
 
     /// <summary>Validates the options, as a start does. It changes nothing.</summary>
     /// <returns>One message for each mistake, with the names of the options. Empty if the options are valid.</returns>
-    public IReadOnlyList<string> FindMistakes() => OptionsCheck.FindErrors(this);
+    public IReadOnlyList<string> FindMistakes() => NodeOptionsValidator.FindErrors(this);
 
     /// <summary>Returns the clock that a node with these options uses. It works before the node is started.</summary>
     /// <returns>
     /// <see cref="TimeProvider"/>. The system provider is replaced by one that counts the time that the machine sleeps, and whose timers do not need
     /// the thread pool.
     /// </returns>
-    public TimeProvider GetClock() => ThreadTimeProvider.For(TimeProvider);
+    public TimeProvider GetClock() => ThreadTimeProvider.ReplaceIfSystem(TimeProvider);
 
     /// <summary>Whether a node with an empty directory starts without a configuration and waits to be added.</summary>
     internal bool WaitsToJoin => JoinsExisting || JoinThrough is not null || UsesDiscovery;
@@ -413,7 +413,7 @@ public sealed class RaftNodeOptions
     internal bool UsesDiscovery => !_ignoresPeers && (Peers is not null || PeerSource is not null);
 
     /// <summary>The parsed <see cref="Peers"/>, or null if it is not set or is invalid.</summary>
-    internal PeerList? PeerList => Peers is null ? null : PeerList.Parse(Peers);
+    internal StaticPeerSource? PeerList => Peers is null ? null : StaticPeerSource.Parse(Peers);
 
     /// <summary>Returns a copy that ignores <see cref="Peers"/>, for a standalone store.</summary>
     internal RaftNodeOptions WithoutPeers()
@@ -436,7 +436,7 @@ public sealed class RaftNodeOptions
         TimeSpan.FromTicks(Math.Max(TcpTransportOptions.SilenceTimeoutDefault.Ticks, 2 * ElectionTicks * TickInterval.Ticks));
 
     /// <summary>The log formats that this build supports.</summary>
-    internal LogFormatRange Formats { get => _formats ?? LibraryFormat.RangeFor(FormatMin, FormatMax); init => _formats = value; }
+    internal LogFormatRange Formats { get => _formats ?? LibraryFormatVersions.RangeFor(FormatMin, FormatMax); init => _formats = value; }
 
     /// <summary>How many members vote if membership is automatic, and otherwise 0.</summary>
     internal int AutomaticVoters { get => UsesDiscovery ? Voters : field; init; }
@@ -444,8 +444,8 @@ public sealed class RaftNodeOptions
     /// <inheritdoc cref="Driver.NodeDriverOptions.ReleaseEntriesMin"/>
     internal long ReleaseEntriesMin { get; init; } = Driver.NodeDriverOptions.ReleaseEntriesMinDefault;
 
-    /// <inheritdoc cref="Driver.INodeProbe"/>
-    internal Driver.INodeProbe? Probe { get; init; }
+    /// <inheritdoc cref="Driver.INodeTestHooks"/>
+    internal Driver.INodeTestHooks? Probe { get; init; }
 
     /// <summary>The pod ordinal of a simulated member, which has no host name to read it from.</summary>
     internal int? Ordinal { get; init; }
@@ -455,54 +455,54 @@ public sealed class RaftNodeOptions
 
     /// <summary><see cref="NodeId"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(NodeId))]
-    public IConfigurationSection? NodeIdSection { get => null; init => NodeId = _configured.NodeId(value, NodeId); }
+    public IConfigurationSection? NodeIdSection { get => null; init => NodeId = _sectionParser.ReadNodeId(value, NodeId); }
 
     /// <summary><see cref="Listen"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Listen))]
-    public IConfigurationSection? ListenSection { get => null; init => Listen = _configured.Listen(value, Listen); }
+    public IConfigurationSection? ListenSection { get => null; init => Listen = _sectionParser.ReadListenAddress(value, Listen); }
 
     /// <summary><see cref="AlsoListen"/> in a configuration, where it cannot be set. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(AlsoListen))]
-    public IConfigurationSection? AlsoListenSection { get => null; init => _configured.Refuse(value); }
+    public IConfigurationSection? AlsoListenSection { get => null; init => _sectionParser.Refuse(value); }
 
     /// <summary><see cref="Members"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Members))]
-    public IConfigurationSection? MembersSection { get => null; init => _members = _configured.Members(value, _members); }
+    public IConfigurationSection? MembersSection { get => null; init => _members = _sectionParser.ReadMembers(value, _members); }
 
     /// <summary><see cref="Peers"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Peers))]
-    public IConfigurationSection? PeersSection { get => null; init => Peers = _configured.List(value) ?? Peers; }
+    public IConfigurationSection? PeersSection { get => null; init => Peers = _sectionParser.ReadList(value) ?? Peers; }
 
     /// <summary><see cref="JoinThrough"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(JoinThrough))]
-    public IConfigurationSection? JoinThroughSection { get => null; init => JoinThrough = _configured.Address(value, JoinThrough); }
+    public IConfigurationSection? JoinThroughSection { get => null; init => JoinThrough = _sectionParser.ReadAddress(value, JoinThrough); }
 
     /// <summary><see cref="Address"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Address))]
-    public IConfigurationSection? AddressSection { get => null; init => Address = _configured.Address(value, Address); }
+    public IConfigurationSection? AddressSection { get => null; init => Address = _sectionParser.ReadAddress(value, Address); }
 
     /// <summary><see cref="Certificates"/> in a configuration, where they cannot be set. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Certificates))]
-    public IConfigurationSection? CertificatesSection { get => null; init => _configured.Refuse(value); }
+    public IConfigurationSection? CertificatesSection { get => null; init => _sectionParser.Refuse(value); }
 
     /// <summary><see cref="TickInterval"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(TickInterval))]
-    public IConfigurationSection? TickIntervalSection { get => null; init => TickInterval = _configured.Duration(value, TickInterval); }
+    public IConfigurationSection? TickIntervalSection { get => null; init => TickInterval = _sectionParser.ReadDuration(value, TickInterval); }
 
     /// <summary><see cref="RequestTimeout"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(RequestTimeout))]
-    public IConfigurationSection? RequestTimeoutSection { get => null; init => RequestTimeout = _configured.Duration(value, RequestTimeout); }
+    public IConfigurationSection? RequestTimeoutSection { get => null; init => RequestTimeout = _sectionParser.ReadDuration(value, RequestTimeout); }
 
     /// <summary><see cref="StopTimeout"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(StopTimeout))]
-    public IConfigurationSection? StopTimeoutSection { get => null; init => StopTimeout = _configured.Duration(value, StopTimeout); }
+    public IConfigurationSection? StopTimeoutSection { get => null; init => StopTimeout = _sectionParser.ReadDuration(value, StopTimeout); }
 
     /// <summary><see cref="ReplaceVoterAfter"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(ReplaceVoterAfter))]
     public IConfigurationSection? ReplaceVoterAfterSection
     {
         get => null;
-        init => ReplaceVoterAfter = _configured.Duration(value, ReplaceVoterAfter);
+        init => ReplaceVoterAfter = _sectionParser.ReadDuration(value, ReplaceVoterAfter);
     }
 
     /// <summary><see cref="RemoveMemberAfter"/> in a configuration. Not for programs.</summary>
@@ -510,7 +510,7 @@ public sealed class RaftNodeOptions
     public IConfigurationSection? RemoveMemberAfterSection
     {
         get => null;
-        init => RemoveMemberAfter = _configured.Duration(value, RemoveMemberAfter);
+        init => RemoveMemberAfter = _sectionParser.ReadDuration(value, RemoveMemberAfter);
     }
 
     /// <summary><see cref="AttestationInterval"/> in a configuration. Not for programs.</summary>
@@ -518,9 +518,9 @@ public sealed class RaftNodeOptions
     public IConfigurationSection? AttestationIntervalSection
     {
         get => null;
-        init => AttestationInterval = _configured.Duration(value, AttestationInterval);
+        init => AttestationInterval = _sectionParser.ReadDuration(value, AttestationInterval);
     }
 
     /// <summary>One sentence for each invalid value in the configuration.</summary>
-    internal IEnumerable<string> ConfigurationErrors => _configured.Errors;
+    internal IEnumerable<string> ConfigurationErrors => _sectionParser.Errors;
 }

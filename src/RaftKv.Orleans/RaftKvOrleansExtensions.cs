@@ -28,9 +28,9 @@ public static class RaftKvOrleansExtensions
     public static ISiloBuilder UseRaftKvClustering(this ISiloBuilder builder, Action<RaftKvClusteringOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
+        Func<IServiceProvider, OrleansStoreAdapter> createStore = AddProvider(builder.Services, Options.DefaultName, configure);
         builder.Services.AddSingleton<IMembershipTable>(
-            provider => new MembershipTable(store(provider), provider.GetService<ILocalSiloDetails>()?.SiloAddress));
+            provider => new MembershipTable(createStore(provider), provider.GetService<ILocalSiloDetails>()?.SiloAddress));
         return builder;
     }
 
@@ -40,9 +40,9 @@ public static class RaftKvOrleansExtensions
     public static IClientBuilder UseRaftKvClustering(this IClientBuilder builder, Action<RaftKvClusteringOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
+        Func<IServiceProvider, OrleansStoreAdapter> createStore = AddProvider(builder.Services, Options.DefaultName, configure);
         builder.Services.AddSingleton<IGatewayListProvider>(
-            provider => new GatewayList(store(provider), provider.GetRequiredService<IOptions<GatewayOptions>>().Value));
+            provider => new GatewayListProvider(createStore(provider), provider.GetRequiredService<IOptions<GatewayOptions>>().Value));
         return builder;
     }
 
@@ -53,8 +53,8 @@ public static class RaftKvOrleansExtensions
     public static ISiloBuilder UseRaftKvReminderService(this ISiloBuilder builder, Action<RaftKvReminderTableOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
-        builder.AddReminders().Services.AddSingleton<IReminderTable>(provider => new ReminderTable(store(provider)));
+        Func<IServiceProvider, OrleansStoreAdapter> createStore = AddProvider(builder.Services, Options.DefaultName, configure);
+        builder.AddReminders().Services.AddSingleton<IReminderTable>(provider => new ReminderTable(createStore(provider)));
         return builder;
     }
 
@@ -73,16 +73,17 @@ public static class RaftKvOrleansExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, name, configure);
+        Func<IServiceProvider, OrleansStoreAdapter> createStore = AddProvider(builder.Services, name, configure);
         builder.Services.TryAddEnumerable(ServiceDescriptor.Transient<
             IPostConfigureOptions<RaftKvGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<RaftKvGrainStorageOptions>>());
         builder.Services.AddGrainStorage(name, (provider, _) => new GrainStorage(
-            store(provider), OptionsOf<RaftKvGrainStorageOptions>(provider, name).GrainStorageSerializer,
+            createStore(provider), OptionsOf<RaftKvGrainStorageOptions>(provider, name).GrainStorageSerializer,
             provider.GetRequiredService<IActivatorProvider>()));
         return builder;
     }
 
-    private static Func<IServiceProvider, ProviderStore> AddProvider<TOptions>(IServiceCollection services, string name, Action<TOptions>? configure)
+    private static Func<IServiceProvider, OrleansStoreAdapter> AddProvider<TOptions>(
+        IServiceCollection services, string name, Action<TOptions>? configure)
         where TOptions : RaftKvProviderOptions
     {
         OptionsBuilder<TOptions> options = services.AddOptions<TOptions>(name)
@@ -94,7 +95,7 @@ public static class RaftKvOrleansExtensions
         if (configure is not null)
             options.Configure(configure);
         HistoryLimitService.Add(services, provider => OptionsOf<TOptions>(provider, name).StoreKey);
-        return provider => new ProviderStore(provider, OptionsOf<TOptions>(provider, name));
+        return provider => new OrleansStoreAdapter(provider, OptionsOf<TOptions>(provider, name));
     }
 
     private static TOptions OptionsOf<TOptions>(IServiceProvider provider, string name) =>

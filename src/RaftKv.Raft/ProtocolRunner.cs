@@ -11,7 +11,7 @@ internal sealed class ProtocolRunner
 {
     private readonly Protocol _protocol;
     private readonly MessageDispatcher _dispatcher;
-    private readonly StateAudit? _audit;
+    private readonly ProtocolInvariantChecker? _invariantChecker;
     private bool _mustPump = true;
     private bool _isIdle;
     private long _readyNumber;
@@ -22,8 +22,8 @@ internal sealed class ProtocolRunner
         try
         {
             _protocol = new Protocol(options, restored, random);
-            _audit = options.Audit ? new StateAudit(_protocol) : null;
-            _audit?.Run();
+            _invariantChecker = options.Audit ? new ProtocolInvariantChecker(_protocol) : null;
+            _invariantChecker?.Run();
         }
         catch (InvariantViolationException violation)
         {
@@ -40,13 +40,13 @@ internal sealed class ProtocolRunner
             if (_isIdle)
                 return false;
             Pump();
-            bool hasReady = !_protocol.Outbox.IsEmpty || (_fault is null && (_protocol.HasUnwritten || _protocol.HasPage));
+            bool hasReady = !_protocol.Outbox.IsEmpty || (_fault is null && (_protocol.HasUnwritten || _protocol.HasApplyBatch));
             _isIdle = !hasReady;
             return hasReady;
         }
     }
 
-    public RaftStatus Status => StatusReport.Of(_protocol, _dispatcher.RefusedCount, _fault);
+    public RaftStatus Status => RaftStatusFactory.Create(_protocol, _dispatcher.RefusedCount, _fault);
 
     public Protocol Protocol => _protocol;
 
@@ -90,7 +90,7 @@ internal sealed class ProtocolRunner
         }
     }
 
-    public void Persisted(long readyNumber)
+    public void OnPersisted(long readyNumber)
     {
         if (_fault is not null)
             return;
@@ -99,7 +99,7 @@ internal sealed class ProtocolRunner
         try
         {
             // A completed write usually causes no messages, and entries to apply are found without a pump.
-            _mustPump |= _protocol.Persisted(readyNumber);
+            _mustPump |= _protocol.OnPersisted(readyNumber);
         }
         catch (InvariantViolationException violation)
         {
@@ -107,7 +107,7 @@ internal sealed class ProtocolRunner
         }
     }
 
-    public void Applied(LogIndex index)
+    public void OnApplied(LogIndex index)
     {
         if (_fault is not null)
             return;
@@ -129,25 +129,25 @@ internal sealed class ProtocolRunner
         Audit();
         Ready ready = _protocol.Outbox.Take(++_readyNumber);
         if (_fault is null)
-            _protocol.Complete(ready);
+            _protocol.FillReady(ready);
         return ready;
     }
 
-    public void Limit(in EntryLimits limits)
+    public void SetLimits(in EntryLimits limits)
     {
-        if (_fault is null && limits != _protocol.Limits && _protocol.Limit(limits))
+        if (_fault is null && limits != _protocol.Limits && _protocol.SetLimits(limits))
             MarkDirty();
     }
 
     /// <summary>Wakes the group if it is quiesced, and passes a request to the current role.</summary>
     /// <param name="input">The request's argument, passed separately to avoid allocating a closure.</param>
     /// <param name="request">The request.</param>
-    /// <param name="faulted">The result to return if the member is faulted.</param>
-    public TResult Request<TInput, TResult>(TInput input, Func<RoleState, TInput, TResult> request, TResult faulted)
+    /// <param name="faultedResult">The result to return if the member is faulted.</param>
+    public TResult RunRequest<TInput, TResult>(TInput input, Func<RoleState, TInput, TResult> request, TResult faultedResult)
         where TInput : allows ref struct
     {
         if (_fault is not null)
-            return faulted;
+            return faultedResult;
         MarkDirty();
         try
         {
@@ -157,15 +157,15 @@ internal sealed class ProtocolRunner
         catch (InvariantViolationException violation)
         {
             Fault(violation);
-            return faulted;
+            return faultedResult;
         }
     }
 
-    public TResult Request<TResult>(Func<RoleState, TResult> request, TResult faulted) =>
-        Request(request, static (role, callback) => callback(role), faulted);
+    public TResult RunRequest<TResult>(Func<RoleState, TResult> request, TResult faultedResult) =>
+        RunRequest(request, static (role, callback) => callback(role), faultedResult);
 
     /// <summary>Reports an external event to the protocol.</summary>
-    public void Report<TInput>(TInput input, Action<Protocol, TInput> report)
+    public void ReportEvent<TInput>(TInput input, Action<Protocol, TInput> report)
     {
         if (_fault is not null)
             return;
@@ -180,7 +180,7 @@ internal sealed class ProtocolRunner
         }
     }
 
-    public void Report(Action<Protocol> report) => Report(report, static (protocol, callback) => callback(protocol));
+    public void ReportEvent(Action<Protocol> report) => ReportEvent(report, static (protocol, callback) => callback(protocol));
 
     // Notes that an input arrived. Output is computed on demand, so that inputs that arrive together share one Ready.
     private void MarkDirty()
@@ -206,11 +206,11 @@ internal sealed class ProtocolRunner
 
     private void Audit()
     {
-        if (_audit is null || _fault is not null)
+        if (_invariantChecker is null || _fault is not null)
             return;
         try
         {
-            _audit.Run();
+            _invariantChecker.Run();
         }
         catch (InvariantViolationException violation)
         {
@@ -220,7 +220,7 @@ internal sealed class ProtocolRunner
 
     private void Fault(InvariantViolationException violation)
     {
-        _fault = $"{violation.Message} [{StatusReport.Summarize(_protocol)}]";
+        _fault = $"{violation.Message} [{RaftStatusFactory.Summarize(_protocol)}]";
         _isIdle = false;
         _protocol.Outbox.Clear();
         _protocol.Outbox.Add(new CoreFaulted { Term = _protocol.Term, Reason = _fault });

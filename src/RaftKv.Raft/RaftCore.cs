@@ -56,7 +56,7 @@ public sealed class RaftCore
     /// The index of the first entry in memory, or the last index plus one if there is none. Only Readys can still reference earlier entries. Cheap to
     /// read.
     /// </summary>
-    public LogIndex FirstInMemory => _protocol.Log.WindowFirst;
+    public LogIndex FirstInMemory => _protocol.Log.FirstInMemory;
 
     /// <summary>The bytes of entries that are not durable yet. Cheap to read.</summary>
     public long UnwrittenBytes => _protocol.Log.UnwrittenBytes;
@@ -65,7 +65,7 @@ public sealed class RaftCore
     public long HeldBytes => _protocol.Log.BytesInMemory - _protocol.Log.UnwrittenBytes + _protocol.Applier.OutstandingBytes;
 
     /// <summary>Whether the apply limit is delaying entries that are ready to apply. Cheap to read.</summary>
-    public bool IsHeldBack => _protocol.Applier.IsHeldBack(_protocol.Log, _protocol.Commit);
+    public bool IsHeldBack => _protocol.Applier.IsThrottled(_protocol.Log, _protocol.Commit);
 
     /// <summary>For tests that compare whole logs.</summary>
     internal Protocol Protocol => _protocol;
@@ -102,7 +102,7 @@ public sealed class RaftCore
     {
         if (!_runner.IsFaulted)
             ArgumentOutOfRangeException.ThrowIfZero(proposals.Length, nameof(proposals));
-        return _runner.Request(
+        return _runner.RunRequest(
             proposals, static (role, items) => role.Propose(items), new ProposeResult(ProposeStatus.Faulted, default, NodeId.None));
     }
 
@@ -115,7 +115,7 @@ public sealed class RaftCore
         ArgumentOutOfRangeException.ThrowIfNegative(limits.WindowBytes, nameof(limits));
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limits.ApplyBytes, nameof(limits));
         ArgumentOutOfRangeException.ThrowIfNegative(limits.UnwrittenBytes, nameof(limits));
-        _runner.Limit(limits);
+        _runner.SetLimits(limits);
     }
 
     /// <summary>Changes the group's membership. Only the leader can do this. The change takes effect as soon as it is appended (Raft 6).</summary>
@@ -125,11 +125,11 @@ public sealed class RaftCore
     {
         if (!_runner.IsFaulted)
             ArgumentOutOfRangeException.ThrowIfZero(changes.Length, nameof(changes));
-        return _runner.Request(changes, (role, items) => role.Change(items, mode), FaultedChange);
+        return _runner.RunRequest(changes, (role, items) => role.ChangeMembership(items, mode), FaultedChange);
     }
 
     /// <summary>Leaves a committed joint configuration. Only the leader can do this.</summary>
-    public ChangeResult LeaveJoint() => _runner.Request(static role => role.LeaveJoint(), FaultedChange);
+    public ChangeResult LeaveJoint() => _runner.RunRequest(static role => role.LeaveJoint(), FaultedChange);
 
     /// <summary>
     /// Sets the formats that each peer has reported directly to this member on a connection that is still open. Omit peers that have not reported. A
@@ -139,10 +139,10 @@ public sealed class RaftCore
     public void PeersSpeak(IReadOnlyDictionary<NodeId, LogFormatRange> formats)
     {
         ArgumentNullException.ThrowIfNull(formats);
-        _runner.Report(formats, static (protocol, reported) =>
+        _runner.ReportEvent(formats, static (protocol, reported) =>
         {
             protocol.PeerFormats.Update(reported);
-            protocol.Role.PeerFormatsChanged();
+            protocol.Role.OnPeerFormatsChanged();
         });
     }
 
@@ -150,23 +150,23 @@ public sealed class RaftCore
     /// Raises the format to the newest that every member supports, regardless of <see cref="RaftOptions.RaisesFormat"/>. Only the leader can do this.
     /// The format takes effect when its entry is appended, and is permanent once that entry is committed.
     /// </summary>
-    public ChangeResult RaiseFormat() => _runner.Request(static role => role.RaiseFormat(), FaultedChange);
+    public ChangeResult RaiseFormat() => _runner.RunRequest(static role => role.RaiseFormat(), FaultedChange);
 
     /// <summary>
     /// Starts an election without waiting for the randomized election timeout. Use it in a new group, or when the leader is known to be gone. It has
     /// no effect while this member is in contact with a leader.
     /// </summary>
-    public CampaignStatus Campaign() => _runner.Request(static role => role.CampaignNow(), CampaignStatus.Faulted);
+    public CampaignStatus Campaign() => _runner.RunRequest(static role => role.CampaignNow(), CampaignStatus.Faulted);
 
     /// <summary>
     /// Prevents this member from campaigning with, or voting for, a log that ends before an index. Use it when a member with an empty disk has
     /// learned the group's commit index. Otherwise several such members could elect a leader that lacks the committed entries.
     /// </summary>
     /// <param name="through">The required index, which replaces any earlier value. Zero removes the requirement.</param>
-    public void RequireLog(LogIndex through) => _runner.Report(through, static (protocol, index) => protocol.RequireLog(index));
+    public void RequireLog(LogIndex through) => _runner.ReportEvent(through, static (protocol, index) => protocol.RequireLog(index));
 
     /// <summary>Wakes a quiesced group, so that the leader learns which members are reachable.</summary>
-    public void Wake() => _runner.Report(static protocol => protocol.Quiescence.RecordActivity());
+    public void Wake() => _runner.ReportEvent(static protocol => protocol.Quiescence.RecordActivity());
 
     /// <summary>
     /// Writes the initial configuration to an empty log, as entry 1 of term 1. That term has no leader. The entry is persisted and committed like any
@@ -177,38 +177,38 @@ public sealed class RaftCore
     public bool Bootstrap(Configuration founding)
     {
         ArgumentNullException.ThrowIfNull(founding);
-        return _runner.Request(founding, static (role, members) => role.Bootstrap(members), false);
+        return _runner.RunRequest(founding, static (role, members) => role.Bootstrap(members), false);
     }
 
     /// <summary>Transfers leadership (thesis 3.10). A follower forwards the request to the leader.</summary>
     /// <param name="target">A voter that keeps data.</param>
     public TransferStatus TransferLeadership(NodeId target) =>
-        _runner.Request(target, static (role, next) => role.Transfer(next), TransferStatus.Faulted);
+        _runner.RunRequest(target, static (role, next) => role.TransferLeadership(next), TransferStatus.Faulted);
 
     /// <summary>Cancels the leadership transfer in progress, and emits <see cref="TransferAborted"/>. Only the leader can do this.</summary>
-    public TransferCancelStatus CancelTransfer() => _runner.Request(static role => role.CancelTransfer(), TransferCancelStatus.Faulted);
+    public TransferCancelStatus CancelTransfer() => _runner.RunRequest(static role => role.CancelTransfer(), TransferCancelStatus.Faulted);
 
     /// <summary>Requests a read index that is not older than this call (thesis 6.4). The result arrives in <see cref="Ready.Reads"/>.</summary>
     /// <param name="requestId">A non-negative ID that increases with each request until the member restarts.</param>
-    public ReadStatus Read(long requestId) => _runner.Request(requestId, static (role, id) => role.Read(id), ReadStatus.Faulted);
+    public ReadStatus Read(long requestId) => _runner.RunRequest(requestId, static (role, id) => role.Read(id), ReadStatus.Faulted);
 
     /// <summary>Reports that every Ready up to this number is durable.</summary>
     /// <param name="readyNumber">The number of a Ready that was taken. A number below an earlier report is ignored.</param>
-    public void Persisted(long readyNumber) => _runner.Persisted(readyNumber);
+    public void Persisted(long readyNumber) => _runner.OnPersisted(readyNumber);
 
     /// <summary>Reports that the state machine has applied every entry up to an index.</summary>
     /// <param name="index">An entry that was handed out.</param>
-    public void Applied(LogIndex index) => _runner.Applied(index);
+    public void Applied(LogIndex index) => _runner.OnApplied(index);
 
     /// <summary>Delivers the entries requested by <see cref="Ready.ReadLog"/>.</summary>
     /// <param name="range">The range that was asked for.</param>
     /// <param name="entries">The first entries of the range, as many as fit a page; none if they cannot be read now.</param>
     public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries) =>
-        _runner.Report((range, entries), static (protocol, read) => protocol.LogRead(read.range, read.entries));
+        _runner.ReportEvent((range, entries), static (protocol, read) => protocol.OnLogRead(read.range, read.entries));
 
     /// <summary>Reports that the log on disk was compacted through a position, which the state machine has stored durably.</summary>
     /// <param name="newBase">A position of this log, applied here.</param>
-    public void Compacted(LogPosition newBase) => _runner.Report(newBase, static (protocol, position) => protocol.CompactTo(position));
+    public void Compacted(LogPosition newBase) => _runner.ReportEvent(newBase, static (protocol, position) => protocol.CompactTo(position));
 
     /// <summary>Returns the configuration that was in effect at an index. A snapshot at that index must include it.</summary>
     /// <param name="index">An entry of the log, or its base.</param>
@@ -216,7 +216,7 @@ public sealed class RaftCore
 
     /// <summary>Whether a fetched snapshot should be installed. Call this before replacing the state machine's state.</summary>
     /// <param name="position">The last position that the snapshot includes.</param>
-    public bool ShouldInstallSnapshot(LogPosition position) => !_runner.IsFaulted && _protocol.ShouldInstall(position);
+    public bool ShouldInstallSnapshot(LogPosition position) => !_runner.IsFaulted && _protocol.ShouldInstallSnapshot(position);
 
     /// <summary>
     /// Reports that a fetched snapshot is durable and has replaced the state machine's state. If the log on disk does not contain the position, the
@@ -227,7 +227,7 @@ public sealed class RaftCore
     /// </param>
     /// <param name="configuration">The configuration as of that position.</param>
     public void SnapshotInstalled(LogPosition position, Configuration configuration) =>
-        _runner.Report((position, configuration), static (protocol, state) => protocol.InstallSnapshot(state.position, state.configuration));
+        _runner.ReportEvent((position, configuration), static (protocol, state) => protocol.InstallSnapshot(state.position, state.configuration));
 
     /// <summary>
     /// Responds to a heartbeat of the current leader without changing the term, the log or the commit index. Call it in place of
@@ -243,18 +243,18 @@ public sealed class RaftCore
     /// <summary>Reports progress in fetching a snapshot. The core notifies the leader, so that the leader keeps waiting.</summary>
     /// <param name="receivedBytes">The bytes received so far.</param>
     public void SnapshotProgressed(long receivedBytes) =>
-        _runner.Report(receivedBytes, static (protocol, bytes) => protocol.SnapshotReceiver.Progressed(bytes));
+        _runner.ReportEvent(receivedBytes, static (protocol, bytes) => protocol.SnapshotReceiver.OnProgress(bytes));
 
     /// <summary>Reports that fetching a snapshot failed. The leader will offer it again.</summary>
-    public void SnapshotFailed() => _runner.Report(static protocol => protocol.SnapshotReceiver.Failed());
+    public void SnapshotFailed() => _runner.ReportEvent(static protocol => protocol.SnapshotReceiver.OnFailed());
 
     /// <summary>
     /// Reports that a message to a peer could not be delivered. Replication to that peer restarts from its last acknowledged entry.
     /// </summary>
-    public void ReportUnreachable(NodeId peer) => _runner.Report(peer, static (protocol, id) =>
+    public void ReportUnreachable(NodeId peer) => _runner.ReportEvent(peer, static (protocol, id) =>
     {
         protocol.Quiescence.RecordActivity();
-        (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Unreachable();
+        (protocol.Role as LeaderRole)?.Replicator.Find(id)?.OnUnreachable();
     });
 
     /// <summary>
@@ -265,17 +265,17 @@ public sealed class RaftCore
     /// The evidence may be false and may be repeated: a leader stays as long as a quorum receives its heartbeats. The report starts no election with
     /// <see cref="RaftOptions.LeaseReads"/>, or without <see cref="RaftOptions.PreVote"/> or <see cref="RaftOptions.CheckQuorum"/>.
     /// </remarks>
-    public void ReportGone(NodeId peer) => _runner.Report(peer, static (protocol, id) =>
+    public void ReportGone(NodeId peer) => _runner.ReportEvent(peer, static (protocol, id) =>
     {
         (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Availability.MarkLost();
-        protocol.EarlyElection.Report(id);
+        protocol.EarlyElection.ReportGone(id);
     });
 
     /// <summary>
     /// Ends the leader lease, so that reads are confirmed by a quorum until the lease is renewed. While a peer runs without
     /// <see cref="RaftOptions.LeaseReads"/>, call this after each message, because that peer may vote for another leader during the lease.
     /// </summary>
-    public void EndLease() => _runner.Report(static protocol => (protocol.Role as LeaderRole)?.EndLease());
+    public void EndLease() => _runner.ReportEvent(static protocol => (protocol.Role as LeaderRole)?.EndLease());
 
     /// <summary>Takes the pending work. The result is empty if there is none.</summary>
     public Ready TakeReady() => _runner.TakeReady();

@@ -11,13 +11,13 @@ namespace RaftKv.Testing;
 public sealed class MemoryCluster : IAsyncDisposable
 {
     // Elections take about half a second.
-    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(40);
+    private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(40);
 
     private readonly MemoryNetwork _network = new();
     private readonly Dictionary<NodeId, EndPoint> _addresses;
     private readonly MemoryDirectory[] _directories;
     private readonly KeyValueStore[] _stores;
-    private readonly TimeProvider? _leaseTime;
+    private readonly TimeProvider? _leaseTimeProvider;
     private readonly TimeSpan _requestTimeout;
 
     private MemoryCluster(int members, TimeProvider? leaseTime, TimeSpan requestTimeout)
@@ -25,7 +25,7 @@ public sealed class MemoryCluster : IAsyncDisposable
         _addresses = Enumerable.Range(1, members).Select(static number => new NodeId(number)).ToDictionary(static id => id, MemoryNetwork.AddressOf);
         _directories = [.. _addresses.Select(static _ => new MemoryDirectory())];
         _stores = new KeyValueStore[members];
-        (_leaseTime, _requestTimeout) = (leaseTime, requestTimeout);
+        (_leaseTimeProvider, _requestTimeout) = (leaseTime, requestTimeout);
     }
 
     /// <summary>The current store of each member. A stopped store rejects all requests.</summary>
@@ -143,7 +143,7 @@ public sealed class MemoryCluster : IAsyncDisposable
         {
             if (TimeProvider.System.GetElapsedTime(start) > TimeSpan.FromMinutes(1))
                 throw new TimeoutException("There was no leader for one minute. A quorum of the members must be running and connected.");
-            await Task.Delay(Tick / 4, TimeProvider.System, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TickInterval / 4, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -163,8 +163,8 @@ public sealed class MemoryCluster : IAsyncDisposable
             NodeId = new NodeId(index + 1),
             Members = _addresses,
             OpenTransport = setup => _network.Open(setup.NodeId, setup.Receiver, setup.Snapshots),
-            TickInterval = Tick,
-            LeaseTimeProvider = _leaseTime,
+            TickInterval = TickInterval,
+            LeaseTimeProvider = _leaseTimeProvider,
             RequestTimeout = _requestTimeout,
         };
         return _stores[index] = await KeyValueStore.OpenAsync(options, cancellationToken).ConfigureAwait(false);

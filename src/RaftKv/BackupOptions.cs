@@ -27,14 +27,14 @@ public sealed record BackupOptions
 
     /// <summary>How often changes are saved. If all members' disks are lost, you lose about this much time of writes.</summary>
     /// <value>Default 10 s; 10 ms to one year. Each interval that has changes creates one file.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText, Flag = "backup-interval",
         Help = "how often changes are saved")]
     public TimeSpan Interval { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How often the whole store is saved. Only the time during which the cluster runs is counted.</summary>
     /// <value>Default one day; 10 ms to one year. If it is too long, a restore has to replay many changes.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText, Flag = "backup-full-interval",
         Help = "how often the whole store is saved")]
     public TimeSpan FullInterval { get; set; } = TimeSpan.FromDays(1);
@@ -48,30 +48,30 @@ public sealed record BackupOptions
 
     /// <summary>How long the target may make no progress before the backup fails. Automatic compaction waits this long for a backup.</summary>
     /// <value>Default 30 s; 10 ms to a year.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = DurationTicksMin, Max = DurationTicksMax, RangeText = DurationRangeText)]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Binds <see cref="Interval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Interval))]
-    public IConfigurationSection? IntervalSection { get => null; set => Interval = Read(value, Interval); }
+    public IConfigurationSection? IntervalSection { get => null; set => Interval = ReadDuration(value, Interval); }
 
     /// <summary>Binds <see cref="FullInterval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(FullInterval))]
-    public IConfigurationSection? FullIntervalSection { get => null; set => FullInterval = Read(value, FullInterval); }
+    public IConfigurationSection? FullIntervalSection { get => null; set => FullInterval = ReadDuration(value, FullInterval); }
 
     /// <summary>Binds <see cref="Timeout"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Timeout))]
-    public IConfigurationSection? TimeoutSection { get => null; set => Timeout = Read(value, Timeout); }
+    public IConfigurationSection? TimeoutSection { get => null; set => Timeout = ReadDuration(value, Timeout); }
 
     /// <summary>Lists the options, without any secret in <see cref="Folder"/>.</summary>
-    public override string ToString() => $"BackupOptions {{ Folder = {PathText.Redact(Folder)}, Target = {Target}, Interval = {Interval}, "
+    public override string ToString() => $"BackupOptions {{ Folder = {LocalPathValidator.Redact(Folder)}, Target = {Target}, Interval = {Interval}, "
         + $"FullInterval = {FullInterval}, Keep = {Keep}, Timeout = {Timeout} }}";
 
     internal IEnumerable<string> ValidationErrors()
     {
         const string Setting = "Backup:Folder";
-        if ((_parseError ?? BucketUrl.Validate(Setting, Folder) ?? PathText.FindError(Setting, BucketUrl.PathOrNull(Folder))) is { } error)
+        if ((_parseError ?? BucketUrl.Validate(Setting, Folder) ?? LocalPathValidator.FindError(Setting, BucketUrl.PathOrNull(Folder))) is { } error)
             yield return error;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Backup needs either a Folder or a Target.";
@@ -79,11 +79,11 @@ public sealed record BackupOptions
             yield return outOfRange;
     }
 
-    private TimeSpan Read(IConfigurationSection? section, TimeSpan fallback)
+    private TimeSpan ReadDuration(IConfigurationSection? section, TimeSpan fallback)
     {
-        ConfiguredOptions configured = new();
-        TimeSpan time = configured.Duration(section, fallback);
+        OptionSectionParser configured = new();
+        TimeSpan duration = configured.ReadDuration(section, fallback);
         _parseError ??= configured.Errors.FirstOrDefault();
-        return time;
+        return duration;
     }
 }

@@ -21,19 +21,20 @@ public sealed class BackupReport
     public static BackupReport Examine(RestoreOptions options, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        IBackupTarget target = BackupReader.TargetOf(options.Folder, options.Target);
-        return Examine(new BackupReader(target, TimeProvider.System, null, cancellationToken) { Keys = options.ReadKeys() }, progress);
+        IBackupTarget target = BackupReader.ResolveTarget(options.Folder, options.Target);
+        return Examine(new BackupReader(target, TimeProvider.System, null, cancellationToken) { Keys = options.ReadEncryptionKeys() }, progress);
     }
 
     internal static BackupReport Examine(BackupReader reader, Action<long, long>? progress)
     {
         IReadOnlyList<BackupHistory> histories = new BackupCatalog(reader).Histories;
-        (long done, long total) = (0, histories.Sum(static history => history.Fulls.Count + history.Changes.Count));
+        (long done, long total) = (0, histories.Sum(static history => history.FullBackups.Count + history.ChangeFiles.Count));
         (List<BackupRange> ranges, List<string> defects, HashSet<string> missingKeys) = ([], [], []);
         foreach (BackupHistory history in histories)
         {
-            List<BackupName> intact = [];
-            foreach ((BackupName file, IEnumerable<ReadOnlyMemory<byte>> content) in reader.ReadAll([.. history.Fulls, .. history.Changes]))
+            List<BackupFileName> intact = [];
+            foreach ((BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content) in reader.ReadAll(
+                [.. history.FullBackups, .. history.ChangeFiles]))
             {
                 try
                 {
@@ -51,9 +52,9 @@ public sealed class BackupReport
                 progress?.Invoke(++done, total);
             }
             defects.AddRange(history.Orphans().Select(static file => $"{file}: the file before it is missing."));
-            ranges.AddRange(BackupCatalog.Ranges(new BackupHistory(history.Id, intact)).Select(static range => new BackupRange
+            ranges.AddRange(BackupCatalog.RestorableRanges(new BackupHistory(history.Id, intact)).Select(static range => new BackupRange
             {
-                History = BackupName.Describe(range.Last.History),
+                History = BackupFileName.Describe(range.Last.History),
                 FirstRevision = range.First.Revision,
                 FirstTime = range.First.Time,
                 LastRevision = range.Last.Revision,

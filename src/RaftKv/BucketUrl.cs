@@ -6,8 +6,8 @@ namespace RaftKv.Backups;
 /// <summary>Recognizes a bucket URL given as a backup folder, and loads the backup target from the matching package.</summary>
 internal static class BucketUrl
 {
-    private const string S3 = "RaftKv.Backups.S3";
-    private const string AzureBlobs = "RaftKv.Backups.AzureBlobs";
+    private const string S3Package = "RaftKv.Backups.S3";
+    private const string AzureBlobsPackage = "RaftKv.Backups.AzureBlobs";
 
     /// <summary>Whether the text looks like a bucket URL. It may still be malformed.</summary>
     public static bool IsBucketUrl([NotNullWhen(true)] string? text) => text is not null && PackageOf(text) is not null;
@@ -27,7 +27,7 @@ internal static class BucketUrl
         }
         catch (ArgumentException error)
         {
-            return $"{setting} is '{UrlText.RedactUrl(url).Trim()}'. {error.Message}";
+            return $"{setting} is '{UrlRedactor.RedactUrl(url).Trim()}'. {error.Message}";
         }
     }
 
@@ -36,9 +36,9 @@ internal static class BucketUrl
     {
         string? package = PackageOf(url);
         // The names are constants, so trimming and native compilation keep these methods if the application references their packages.
-        MethodInfo? create = package == S3
-            ? Type.GetType($"{S3}.S3BackupTarget, {S3}")?.GetMethod("Create", [typeof(Uri)])
-            : Type.GetType($"{AzureBlobs}.AzureBlobBackupTarget, {AzureBlobs}")?.GetMethod("Create", [typeof(Uri)]);
+        MethodInfo? create = package == S3Package
+            ? Type.GetType($"{S3Package}.S3BackupTarget, {S3Package}")?.GetMethod("Create", [typeof(Uri)])
+            : Type.GetType($"{AzureBlobsPackage}.AzureBlobBackupTarget, {AzureBlobsPackage}")?.GetMethod("Create", [typeof(Uri)]);
         if (create is null)
             throw new ArgumentException($"This URL needs the package {package}. Add it to the application.");
         return Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed)
@@ -48,9 +48,9 @@ internal static class BucketUrl
 
     private static string? PackageOf(string text) => text.ToUpperInvariant().Split('/') switch
     {
-        ["S3:", "", ..] => S3,
-        ["AZBLOB:", "", ..] => AzureBlobs,
-        ["HTTPS:" or "HTTP:", "", var host, ..] when host.Contains(".BLOB.", StringComparison.Ordinal) => AzureBlobs,
+        ["S3:", "", ..] => S3Package,
+        ["AZBLOB:", "", ..] => AzureBlobsPackage,
+        ["HTTPS:" or "HTTP:", "", var host, ..] when host.Contains(".BLOB.", StringComparison.Ordinal) => AzureBlobsPackage,
         _ => null,
     };
 }

@@ -19,7 +19,7 @@ internal sealed class ConfidentialKeys(IEnumerable<string> prefixes)
     public bool Overlaps(KeyRange keys) => _ranges.Any(range => range.Contains(keys.Start.Span) || keys.Contains(range.Start.Span));
 
     /// <summary>Returns the parts of a range that contain no confidential keys, in key order.</summary>
-    public IEnumerable<KeyRange> VisibleParts(KeyRange keys)
+    public IEnumerable<KeyRange> VisibleSubranges(KeyRange keys)
     {
         KeyRange rest = keys;
         foreach (KeyRange range in _ranges)

@@ -33,7 +33,7 @@ public static class JsonExtensions
     public static T? ValueAs<T>(this KeyValue pair, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(pair);
-        return JsonValues.Read(pair, type);
+        return JsonValueDeserializer.Read(pair, type);
     }
 
     // These two overloads resolve an ambiguity: a third argument "new() { Lease = id }" matches both the JSON overload and those for strings and

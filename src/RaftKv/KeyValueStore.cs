@@ -33,23 +33,24 @@ namespace RaftKv;
 /// </remarks>
 public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 {
-    private readonly StoreComponents _parts;
-    private readonly DeferredNode _node;
+    private readonly StoreComponents _components;
+    private readonly LazyRaftNode _node;
     private readonly KeyValueStateMachine _machine;
-    private readonly RequestRules _rules;
+    private readonly StoreRequestValidator _rules;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
-    private readonly DeclaredCachePrefixes _cachePrefixes = new(TimeProvider.System);
-    private readonly LeaderEvents _leaderEvents;
-    private readonly Func<StoreSnapshotCopy> _beginCopy;
+    private readonly CachePrefixTracker _cachePrefixes = new(TimeProvider.System);
+    private readonly LeaderChangedDispatcher _leaderEvents;
+    private readonly Func<StoreSnapshotCopy> _beginSnapshotCopy;
 
-    private KeyValueStore(StoreComponents parts, KeyValueStoreOptions options)
+    private KeyValueStore(StoreComponents components, KeyValueStoreOptions options)
     {
-        (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
-        _leaderEvents = new LeaderEvents(this);
-        _beginCopy = () => StoreSnapshotCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
+        (_components, _node, _machine, _rules, _reader, _proposer) =
+            (components, components.Node, components.Machine, components.Rules, components.Reader, components.Proposer);
+        _leaderEvents = new LeaderChangedDispatcher(this);
+        _beginSnapshotCopy = () => StoreSnapshotCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
-            _node.ServeOperators(new OperatorService(this, _beginCopy, options).Serve);
+            _node.ServeOperators(new OperatorRequestHandler(this, _beginSnapshotCopy, options).Serve);
     }
 
     /// <summary>Creates the audit trail of this member for an application's loggers.</summary>
@@ -57,35 +58,35 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         new(loggers, () => $"{Diagnostics.ClusterId}/{Diagnostics.NameOf(Status.NodeId)}");
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
-    public Task Completion => _parts.Completion;
+    public Task Completion => _components.Completion;
 
     /// <summary>The maximum key size, in bytes.</summary>
     /// <value><see cref="KeyValueStoreOptions.KeyBytesMax"/>.</value>
     public int KeyBytesMax => _rules.KeyBytesMax;
 
     /// <summary>How this member divides its memory budget.</summary>
-    public StoreMemory Memory => _parts.Memory;
+    public StoreMemory Memory => _components.Memory;
 
     /// <inheritdoc/>
-    public ILeases Leases => _parts.Leases;
+    public ILeases Leases => _components.Leases;
 
     /// <summary>The cluster's alarms. An active alarm blocks puts.</summary>
-    public StoreAlarms Alarms => _parts.Alarms;
+    public StoreAlarms Alarms => _components.Alarms;
 
     /// <summary>Small named values that are stored outside the key space, for libraries that build on the store.</summary>
-    public StoreRecords Records => _parts.Records;
+    public StoreRecords Records => _components.Records;
 
     /// <summary>The status of the cluster's backups, as known on this member. Null without <see cref="KeyValueStoreOptions.Backup"/>.</summary>
-    public BackupStatus? BackupStatus => _parts.Backups?.Status;
+    public BackupStatus? BackupStatus => _components.Backups?.Status;
 
     /// <summary>The administrative operations that <c>raftkv</c> and the console use.</summary>
-    public StoreOperations Operations => _parts.Operations;
+    public StoreOperations Operations => _components.Operations;
 
     /// <summary>Lets operators read the state and the log of a replicated object, and skip a command that blocks it.</summary>
-    public ObjectOperations ReplicatedObjects => _parts.ObjectOperations;
+    public ObjectOperations ReplicatedObjects => _components.ObjectOperations;
 
     /// <summary>Collects diagnostic data from all members, for <c>raftkv doctor</c> and the console.</summary>
-    public StoreDiagnostics Diagnostics => _parts.Diagnostics;
+    public StoreDiagnostics Diagnostics => _components.Diagnostics;
 
     /// <summary>The current leader, or null if this member knows of none.</summary>
     public NodeId? Leader => _node.Leader;
@@ -94,26 +95,26 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ClusterMembers Members => _node.Members;
 
     /// <summary>This member's view of itself and of its cluster. It is at most one tick old.</summary>
-    public KeyValueStoreStatus Status => _parts.Status;
+    public KeyValueStoreStatus Status => _components.Status;
 
-    internal WatchHub Watches => _parts.Watches;
+    internal WatchHub Watches => _components.Watches;
 
-    internal HistorySizeMonitor History => _parts.History;
+    internal HistorySizeMonitor HistoryMonitor => _components.HistoryMonitor;
 
-    internal BackupScheduler? Backups => _parts.Backups;
+    internal BackupScheduler? Backups => _components.Backups;
 
-    internal ObjectHost Objects => _parts.Objects.Host;
+    internal ObjectHostServices Objects => _components.Objects.Host;
 
     /// <summary>The member's clock.</summary>
     internal TimeProvider Time => _node.Time;
 
     /// <inheritdoc cref="StoreComponents.CustomLeaseTime"/>
-    internal TimeProvider? CustomLeaseTime => _parts.CustomLeaseTime;
+    internal TimeProvider? CustomLeaseTime => _components.CustomLeaseTime;
 
     internal StoreReader Reader => _reader;
 
-    /// <inheritdoc cref="StoreComponents.HeldLeases"/>
-    internal Func<int, long[]>? HeldLeases { get => _parts.HeldLeases; set => _parts.HeldLeases = value; }
+    /// <inheritdoc cref="StoreComponents.GetHeldLeaseIds"/>
+    internal Func<int, long[]>? GetHeldLeaseIds { get => _components.GetHeldLeaseIds; set => _components.GetHeldLeaseIds = value; }
 
     /// <summary>Returns a random number that is unique in practice.</summary>
     internal long NextRandom() => _node.DrawNumber();
@@ -162,8 +163,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         string errors = string.Join(' ', options.Validate());
         if (errors.Length > 0)
             throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
-        KeyValueStateMachine machine = new(KeyValueStateMachine.StoreOptions(options));
-        DeferredNode node = new(options, machine, opensOnDemand);
+        KeyValueStateMachine machine = new(KeyValueStateMachine.CreateMvccOptions(options));
+        LazyRaftNode node = new(options, machine, opensOnDemand);
         return new KeyValueStore(new StoreComponents(node, machine, options) { CheckpointsOnClose = true }, options);
     }
 
@@ -181,7 +182,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(node);
         ArgumentNullException.ThrowIfNull(machine);
         ArgumentNullException.ThrowIfNull(options);
-        return new KeyValueStore(new StoreComponents(new DeferredNode(options, machine, node), machine, options), options);
+        return new KeyValueStore(new StoreComponents(new LazyRaftNode(options, machine, node), machine, options), options);
     }
 
     /// <summary>Stores a value under a key.</summary>
@@ -225,16 +226,16 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         ValueTask barrier = PrepareReadAsync(readOptions, cancellationToken);
         bool mustWait = !barrier.IsCompleted;
         // The caller may reuse the key's buffer after the call returns, so copy it. A short key is copied inline, which avoids an allocation.
-        ShortKey keyCopy = default;
+        InlineKeyBuffer keyCopy = default;
         int length = key.Length;
-        if (mustWait && length > ShortKey.BytesMax)
+        if (mustWait && length > InlineKeyBuffer.BytesMax)
             key = key.ToArray();
         else
             keyCopy.CopyFrom(key.Span);
         await barrier.InPlace();
-        if (mustWait && !_machine.FitsCache)
-            await new ReadThread(_node, cancellationToken);
-        return length > ShortKey.BytesMax ? _reader.Get(key.Span) : _reader.Get(keyCopy[..length]);
+        if (mustWait && !_machine.FitsInCache)
+            await new ReadThreadAwaitable(_node, cancellationToken);
+        return length > InlineKeyBuffer.BytesMax ? _reader.Get(key.Span) : _reader.Get(keyCopy[..length]);
     }
 
     /// <summary>Reads one key, in UTF-8. Returns null if the key does not exist.</summary>
@@ -247,10 +248,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
-        RequestRules.CheckOptions(readOptions);
+        StoreRequestValidator.CheckOptions(readOptions);
         ValueTask barrier = PrepareReadAsync(readOptions, cancellationToken);
-        bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine is { IsOpen: true, FitsCache: true };
-        await (canReadInline ? barrier : ReadThread.AfterAsync(barrier, _node, cancellationToken)).InPlace();
+        bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine is { IsOpen: true, FitsInCache: true };
+        await (canReadInline ? barrier : ReadThreadAwaitable.SwitchAfterBarrierAsync(barrier, _node, cancellationToken)).InPlace();
         return _reader.Range(range, readOptions);
     }
 
@@ -263,14 +264,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
-        RequestRules.CheckOptions(readOptions);
+        StoreRequestValidator.CheckOptions(readOptions);
         if (readOptions.IsSorted)
         {
             throw new InvalidRequestException(RequestError.Contradiction,
                 "OpenRangeAsync reads only in ascending key order. Use RangeAsync for other orders.");
         }
         await PrepareReadAsync(readOptions, cancellationToken).InPlace();
-        return _reader.Use(store => new RangeReader(_reader, store, range, readOptions));
+        return _reader.WithStore(store => new RangeReader(_reader, store, range, readOptions));
     }
 
     /// <summary>Reads a range page by page. All pages are read at the same revision as the first.</summary>
@@ -280,7 +281,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
-        RequestRules.CheckPagingOptions(readOptions);
+        StoreRequestValidator.CheckPagingOptions(readOptions);
         // Do not use InPlace here: the caller's code runs after an await in an iterator, and must not run on the library's threads.
         await PrepareReadAsync(readOptions, cancellationToken).ConfigureAwait(false);
         long remaining = readOptions.Limit == 0 ? long.MaxValue : readOptions.Limit;
@@ -288,7 +289,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         for (KeyRange? unreadRange = range; unreadRange is not null && remaining > 0;)
         {
             int size = readOptions.HasRevisionFilter ? readOptions.PageSize : (int)Math.Min(remaining, readOptions.PageSize);
-            RangeResult page = _reader.Page(unreadRange, revision, size, readOptions.KeysOnly);
+            RangeResult page = _reader.ReadPage(unreadRange, revision, size, readOptions.KeysOnly);
             revision = revision <= 0 ? page.Revision : revision;
             foreach (KeyValue pair in page.Items)
             {
@@ -308,7 +309,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         ReadOptions readOptions = options ?? ReadOptions.Default;
         _rules.CheckRange(range);
-        await ReadThread.AfterAsync(PrepareReadAsync(readOptions, cancellationToken), _node, cancellationToken).InPlace();
+        await ReadThreadAwaitable.SwitchAfterBarrierAsync(PrepareReadAsync(readOptions, cancellationToken), _node, cancellationToken).InPlace();
         return _reader.Count(range, readOptions.Revision);
     }
 
@@ -400,9 +401,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         if (serializable)
             await PrepareReadAsync(new ReadOptions { Serializable = true }, cancellationToken).InPlace();
         else
-            await ReadThread.AfterAsync(PrepareReadAsync(ReadOptions.Default, cancellationToken), _node, cancellationToken).InPlace();
-        StoreResult result = _reader.Read(snapshot => OperationRunner.Read(snapshot, transaction, answerBytesMax, _reader.Index));
-        return result.Status == StoreStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.EnsureApplied(result).Operation!;
+            await ReadThreadAwaitable.SwitchAfterBarrierAsync(
+                PrepareReadAsync(ReadOptions.Default, cancellationToken), _node, cancellationToken).InPlace();
+        StoreResult result = _reader.Read(snapshot => OperationRunner.Read(snapshot, transaction, answerBytesMax, _reader.CreationIndex));
+        return result.Status == StoreCommandStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.EnsureApplied(result).Operation!;
     }
 
     /// <inheritdoc cref="StoreProposer.CommitAsync"/>
@@ -421,12 +423,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public IAsyncEnumerable<WatchBatch> WatchAsync(
         KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
-        WatchOptions watch = options ?? WatchOptions.Default;
+        WatchOptions watchOptions = options ?? WatchOptions.Default;
         _rules.CheckRange(range);
-        RequestRules.CheckBatchBytes(watch.BatchBytesMax);
+        StoreRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
         return _node.IsOpen
-            ? new ChangeFeed(Watches, _machine.Signal, _node.Time, range, watch).FollowAsync(cancellationToken)
-            : WatchOnceOpenAsync(range, watch, cancellationToken);
+            ? new ChangeFeed(Watches, _machine.Signal, _node.Time, range, watchOptions).FollowAsync(cancellationToken)
+            : WatchAfterOpenAsync(range, watchOptions, cancellationToken);
     }
 
     /// <summary>Opens a set of watches that one task can follow together. With <see cref="WatchAsync"/>, each watch needs its own task.</summary>
@@ -451,7 +453,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ReplicatedObject<TState> OpenObject<TState, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TContext>(
         string name)
         where TState : class, new()
-        where TContext : JsonSerializerContext => new(_parts.Objects, name, new JsonCodec<TState>(JsonContract<TState>.Of(typeof(TContext))));
+        where TContext : JsonSerializerContext =>
+            new(_components.Objects, name, new JsonCodec<TState>(ObjectJsonContract<TState>.Of(typeof(TContext))));
 
     /// <summary>Starts this member's replica of an object that has a custom serializer. Calls wait until the state is loaded.</summary>
     /// <typeparam name="TState">The type of the object's state.</typeparam>
@@ -462,7 +465,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         where TState : class, new()
     {
         ArgumentNullException.ThrowIfNull(serializer);
-        return new ReplicatedObject<TState>(_parts.Objects, name, new CustomCodec<TState>(serializer));
+        return new ReplicatedObject<TState>(_components.Objects, name, new CustomSerializerCodec<TState>(serializer));
     }
 
     /// <summary>Discards the history before a revision, on all members. The revision itself stays readable.</summary>
@@ -484,14 +487,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <remarks>Each member needs free disk space for a copy of its store. Existing backups are not changed or deleted.</remarks>
     /// <exception cref="RaftKvException">The erasure may not have started, or this member has stopped. It is safe to call again.</exception>
     public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        await _parts.Erasure.EraseAsync(timeout, isForced: false, cancellationToken).InPlace();
+        await _components.Erasure.EraseAsync(timeout, isForced: false, cancellationToken).InPlace();
 
     /// <summary>
     /// Erases like <see cref="EraseAsync"/>, but does not wait for the backups. Revisions that are not saved yet can then never be restored.
     /// </summary>
     /// <inheritdoc cref="EraseAsync"/>
     public async Task<ErasureStatus> ForceErasureAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        await _parts.Erasure.EraseAsync(timeout, isForced: true, cancellationToken).InPlace();
+        await _components.Erasure.EraseAsync(timeout, isForced: true, cancellationToken).InPlace();
 
     /// <summary>Confirms that the files of some <see cref="ErasureStatus.FormerMembers"/> are destroyed, so that no erasure lists them.</summary>
     /// <param name="members">The IDs of the former members. Other IDs are ignored.</param>
@@ -501,13 +504,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async Task<ErasureStatus> DismissFormerMembersAsync(IEnumerable<NodeId> members, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(members);
-        await _parts.FormerMembers.DismissAsync(members, cancellationToken).InPlace();
-        return await _parts.Erasure.GetStatusAsync(cancellationToken).InPlace();
+        await _components.FormerMembers.DismissAsync(members, cancellationToken).InPlace();
+        return await _components.Erasure.GetStatusAsync(cancellationToken).InPlace();
     }
 
     /// <summary>Returns the progress of the cluster's last erasure, which any member may have started.</summary>
     public async Task<ErasureStatus> GetErasureStatusAsync(CancellationToken cancellationToken = default) =>
-        await _parts.Erasure.GetStatusAsync(cancellationToken).InPlace();
+        await _components.Erasure.GetStatusAsync(cancellationToken).InPlace();
 
     /// <summary>
     /// Stops keeping the old values of certain keys in the history, which saves space for data such as a cache. The declaration is permanent, and
@@ -523,7 +526,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </remarks>
     public async ValueTask DropOldValuesAsync(
         ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix = default, CancellationToken cancellationToken = default) =>
-        await _parts.DropOldValuesAsync(keyPrefix, valuePrefix, cancellationToken).InPlace();
+        await _components.DropOldValuesAsync(keyPrefix, valuePrefix, cancellationToken).InPlace();
 
     /// <summary>Transfers leadership to another member. Call it on the leader. See <see cref="RaftNode.TransferLeadershipAsync"/>.</summary>
     /// <param name="target">The new leader. Default null, for the voter with the most up-to-date log.</param>
@@ -562,7 +565,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(destination);
         await PrepareReadAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
-        using StoreSnapshotCopy copy = await Task.Run(_beginCopy, cancellationToken).ConfigureAwait(false);
+        using StoreSnapshotCopy copy = await Task.Run(_beginSnapshotCopy, cancellationToken).ConfigureAwait(false);
         long bytes = await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
         return new BackupResult { Revision = copy.Revision, Bytes = bytes };
     }
@@ -610,7 +613,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
     /// <remarks>A store that was added with <c>AddRaftKv</c> calls this automatically. It does nothing while the store is not open.</remarks>
-    public Task PrepareStopAsync(TimeSpan gracePeriod) => _node.Member?.PrepareStopAsync(gracePeriod) ?? Task.CompletedTask;
+    public Task PrepareStopAsync(TimeSpan gracePeriod) => _node.ConcreteNode?.PrepareStopAsync(gracePeriod) ?? Task.CompletedTask;
 
     /// <summary>
     /// Stops the member. It rejects new requests, drains those in flight, transfers leadership, flushes and closes its files. The directory can then
@@ -620,58 +623,58 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout. Afterwards every
     /// request fails with <see cref="RaftKvError.Stopped"/>, including serializable reads. Watches end with <see cref="ObjectDisposedException"/>.
     /// </remarks>
-    public ValueTask DisposeAsync() => new(_parts.CloseAsync());
+    public ValueTask DisposeAsync() => new(_components.CloseAsync());
 
-    /// <inheritdoc cref="RaftNode.EndGrace"/>
-    internal void EndGracePeriod() => _node.Member?.EndGrace();
+    /// <inheritdoc cref="RaftNode.EndGracePeriod"/>
+    internal void EndGracePeriod() => _node.ConcreteNode?.EndGracePeriod();
 
     /// <inheritdoc cref="StoreComponents.SnapshotObjectsAsync"/>
-    internal Task SnapshotObjectsAsync() => _parts.SnapshotObjectsAsync();
+    internal Task SnapshotObjectsAsync() => _components.SnapshotObjectsAsync();
 
     private ValueTask PrepareReadAsync(ReadOptions readOptions, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        ExpiryGate gate = _parts.Leases.Gate;
+        ExpiredKeySweepGate gate = _components.Leases.SweepGate;
         if (!readOptions.Serializable)
             return gate.IsOpen ? _node.ReadBarrierAsync(cancellationToken) : gate.ReadBarrierAsync(cancellationToken);
         return gate.DelaysLocalRead() ? gate.WaitIfSoleVoterAsync(cancellationToken) : ValueTask.CompletedTask;
     }
 
     // Does not use InPlace: the caller's code runs after an await in an iterator, and must not run on the library's threads.
-    private async IAsyncEnumerable<WatchBatch> WatchOnceOpenAsync(
-        KeyRange range, WatchOptions watch, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private async IAsyncEnumerable<WatchBatch> WatchAfterOpenAsync(
+        KeyRange range, WatchOptions watchOptions, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await _node.OpenOnDemandAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         // Start at the revision at which the store opened, because other callers that waited for it may have written already.
-        WatchOptions fromOpening = watch.WithDefaultStart(_node.FirstRevision + 1);
-        await foreach (WatchBatch batch in WatchAsync(range, fromOpening, cancellationToken).ConfigureAwait(false))
+        WatchOptions optionsWithStartRevision = watchOptions.WithDefaultStart(_node.RevisionAtOpen + 1);
+        await foreach (WatchBatch batch in WatchAsync(range, optionsWithStartRevision, cancellationToken).ConfigureAwait(false))
             yield return batch;
     }
 
     private ValueTask<TransactionResult> ProposeAsync(Operation transaction, CancellationToken cancellationToken) => _reader.ThrowIfDropped(
         transaction,
         transaction.HasTimeToLive
-            ? _parts.ExpiringWrites.RunAsync<TransactionResult>(transaction, cancellationToken)
+            ? _components.ExpiringWrites.RunAsync<TransactionResult>(transaction, cancellationToken)
             : _proposer.RunAsync<TransactionResult>(transaction, cancellationToken));
 
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
         ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
-        StoreCallDeadline deadline = _node.CallTimeout.Begin();
+        StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
         try
         {
-            await DropOldValuesAsync(prefix, DeclaredCachePrefixes.EntryMarker, token).InPlace();
+            await DropOldValuesAsync(prefix, CachePrefixTracker.EntryMarker, token).InPlace();
             _cachePrefixes.MarkDeclared(prefix);
         }
         catch (RaftKvException notActive) when (notActive.Error == RaftKvError.FormatNotActive)
         {
             // The next cache put retries the declaration.
         }
-        return await deadline.Limit(ProposePutAsync(key, value, options, token), WriteOutcome.Unknown).InPlace();
+        return await deadline.WithDeadline(ProposePutAsync(key, value, options, token), WriteOutcome.Unknown).InPlace();
     }
 
     private ValueTask<PutResult> ProposePutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token) => options?.TimeToLive is null
         ? _proposer.RunAsync(PutCommand.Rent(key, value, options), token)
-        : _parts.ExpiringWrites.RunAsync<PutResult>(Operation.Put(key, value, options), token);
+        : _components.ExpiringWrites.RunAsync<PutResult>(Operation.Put(key, value, options), token);
 }

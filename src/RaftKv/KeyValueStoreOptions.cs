@@ -27,7 +27,7 @@ public sealed class KeyValueStoreOptions
 
     private static readonly RaftNodeOptions NodeDefaults = new();
 
-    private readonly ConfiguredOptions _configured = new();
+    private readonly OptionSectionParser _sectionParser = new();
     private readonly IReadOnlyDictionary<NodeId, EndPoint> _members = NodeDefaults.Members;
 
     /// <inheritdoc cref="RaftNodeOptions.DataDirectory"/>
@@ -55,7 +55,7 @@ public sealed class KeyValueStoreOptions
     public Socket? ListenSocket { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.Peers"/>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public string? Peers { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.PeerSource"/>
@@ -85,7 +85,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>The protocol's unit of time. A follower starts an election after at least ten ticks without a heartbeat from the leader.</summary>
     /// <value>Default 100 ms; 1 ms to 10 s. If it is too short, process pauses cause elections. If it is too long, failover is slow.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public TimeSpan TickInterval { get; init; } = NodeDefaults.TickInterval;
 
     /// <summary>
@@ -99,24 +99,24 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>How long a request may take. Transient failures, such as a busy member or a missing leader, are retried until then.</summary>
     /// <value>Default 5 s. If it is too short, writes fail with <see cref="WriteOutcome.Unknown"/> during a failover.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public TimeSpan RequestTimeout { get; init; } = NodeDefaults.RequestTimeout;
 
     /// <summary>The maximum key size.</summary>
     /// <value>Bytes; default 32 KiB; 1 to 32 KiB.</value>
-    [Setting(Min = 1, Max = KeyBytesLimit)]
-    public int KeyBytesMax { get; init; } = KeyBytesLimit;
+    [Setting(Min = 1, Max = SupportedKeyBytesMax)]
+    public int KeyBytesMax { get; init; } = SupportedKeyBytesMax;
 
     /// <summary>The maximum encoded size of a request: its keys, its values and a few bytes per operation.</summary>
     /// <value>Bytes; default 1.5 MiB; 1 KiB to 16 MiB. A large request delays the requests behind it.</value>
-    [Setting(Min = StoreLimits.RequestBytesMin, Max = StoreLimits.RequestBytesMax)]
+    [Setting(Min = StoreOptionLimits.RequestBytesMin, Max = StoreOptionLimits.RequestBytesMax)]
     public int RequestBytesMax { get; init; } = NodeDefaults.PayloadBytesMax;
 
     /// <summary>
     /// The maximum number of conditions in a transaction, and of operations in one branch. Enclosing transactions count toward the limit.
     /// </summary>
     /// <value>Default 128, as in etcd; 1 to 10,000.</value>
-    [Setting(Min = 1, Max = StoreLimits.TransactionOperationsMax)]
+    [Setting(Min = 1, Max = StoreOptionLimits.TransactionOperationsMax)]
     public int TransactionOperationsMax { get; init; } = 128;
 
     /// <summary>
@@ -165,7 +165,7 @@ public sealed class KeyValueStoreOptions
     /// Bytes in use in the store's file. Default 0, for no quota; otherwise at least 1 MiB. Use the same value on all members. Writes that are in
     /// flight when the limit is reached still succeed. The file can be larger temporarily, by the data written since the last checkpoint.
     /// </value>
-    [Setting(Min = StoreLimits.StoreBytesMin, AllowsZero = true)]
+    [Setting(Min = StoreOptionLimits.StoreBytesMin, AllowsZero = true)]
     public long StoreBytesMax { get; init; }
 
     /// <summary>Whether the leader's alarms stay active until an operator clears them with <see cref="Housekeeping.StoreAlarms.EndAsync"/>.</summary>
@@ -190,15 +190,15 @@ public sealed class KeyValueStoreOptions
     /// <value>
     /// Default 0, for no limit; otherwise at least one second. A revision may be kept one sixteenth longer, or more after members restart.
     /// </value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
-    [Setting(Min = StoreLimits.HistoryTicksMin, AllowsZero = true, RangeText = "at least a second")]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
+    [Setting(Min = StoreOptionLimits.HistoryRetentionTicksMin, AllowsZero = true, RangeText = "at least a second")]
     public TimeSpan HistoryTimeMax { get; init; }
 
     /// <summary>The minimum time between two compactions for <see cref="HistoryRevisionsMax"/> or <see cref="HistoryTimeMax"/>.</summary>
     /// <value>
     /// Default 0, which compacts as soon as a limit is exceeded. An interval lets a briefly disconnected watch resume after a burst of writes.
     /// </value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Min = 0)]
     public TimeSpan CompactionInterval { get; init; }
 
@@ -213,7 +213,7 @@ public sealed class KeyValueStoreOptions
     public long? HistoryBytesMax { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.StopTimeout"/>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public TimeSpan StopTimeout { get; init; } = NodeDefaults.StopTimeout;
 
     /// <summary>
@@ -264,16 +264,16 @@ public sealed class KeyValueStoreOptions
     public bool ActivatesFormats { get; init; } = NodeDefaults.ActivatesFormats;
 
     /// <inheritdoc cref="RaftNodeOptions.ReplaceVoterAfter"/>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public TimeSpan ReplaceVoterAfter { get; init; } = NodeDefaults.ReplaceVoterAfter;
 
     /// <inheritdoc cref="RaftNodeOptions.RemoveMemberAfter"/>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public TimeSpan RemoveMemberAfter { get; init; } = NodeDefaults.RemoveMemberAfter;
 
     /// <summary>How often the members compare a few megabytes of their stores. A member whose store differs from the majority's is rebuilt.</summary>
     /// <value>Default 5 s; 0 to disable; at most one day. With a longer interval, it takes longer to compare the whole store.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     public TimeSpan AttestationInterval { get; init; } = NodeDefaults.AttestationInterval;
 
     /// <summary>Enables automatic backups. The leader saves full backups, and the changes between them, to a folder or another target.</summary>
@@ -318,54 +318,54 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>Binds <see cref="NodeId"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(NodeId))]
-    public IConfigurationSection? NodeIdSection { get => null; init => NodeId = _configured.NodeId(value, NodeId); }
+    public IConfigurationSection? NodeIdSection { get => null; init => NodeId = _sectionParser.ReadNodeId(value, NodeId); }
 
     /// <summary>Binds <see cref="Listen"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Listen))]
-    public IConfigurationSection? ListenSection { get => null; init => Listen = _configured.Listen(value, Listen); }
+    public IConfigurationSection? ListenSection { get => null; init => Listen = _sectionParser.ReadListenAddress(value, Listen); }
 
     /// <summary>Binds <see cref="Members"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Members))]
-    public IConfigurationSection? MembersSection { get => null; init => _members = _configured.Members(value, _members); }
+    public IConfigurationSection? MembersSection { get => null; init => _members = _sectionParser.ReadMembers(value, _members); }
 
     /// <summary>Binds <see cref="Peers"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Peers))]
-    public IConfigurationSection? PeersSection { get => null; init => Peers = _configured.List(value) ?? Peers; }
+    public IConfigurationSection? PeersSection { get => null; init => Peers = _sectionParser.ReadList(value) ?? Peers; }
 
     /// <summary>Binds <see cref="JoinThrough"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(JoinThrough))]
-    public IConfigurationSection? JoinThroughSection { get => null; init => JoinThrough = _configured.Address(value, JoinThrough); }
+    public IConfigurationSection? JoinThroughSection { get => null; init => JoinThrough = _sectionParser.ReadAddress(value, JoinThrough); }
 
     /// <summary>Binds <see cref="Address"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Address))]
-    public IConfigurationSection? AddressSection { get => null; init => Address = _configured.Address(value, Address); }
+    public IConfigurationSection? AddressSection { get => null; init => Address = _sectionParser.ReadAddress(value, Address); }
 
     /// <summary>Reports an error if <see cref="AlsoListen"/> is set in configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(AlsoListen))]
-    public IConfigurationSection? AlsoListenSection { get => null; init => _configured.Refuse(value); }
+    public IConfigurationSection? AlsoListenSection { get => null; init => _sectionParser.Refuse(value); }
 
     /// <summary>Reports an error if <see cref="Certificates"/> is set in configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Certificates))]
-    public IConfigurationSection? CertificatesSection { get => null; init => _configured.Refuse(value); }
+    public IConfigurationSection? CertificatesSection { get => null; init => _sectionParser.Refuse(value); }
 
     /// <summary>Binds <see cref="TickInterval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(TickInterval))]
-    public IConfigurationSection? TickIntervalSection { get => null; init => TickInterval = _configured.Duration(value, TickInterval); }
+    public IConfigurationSection? TickIntervalSection { get => null; init => TickInterval = _sectionParser.ReadDuration(value, TickInterval); }
 
     /// <summary>Binds <see cref="RequestTimeout"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(RequestTimeout))]
-    public IConfigurationSection? RequestTimeoutSection { get => null; init => RequestTimeout = _configured.Duration(value, RequestTimeout); }
+    public IConfigurationSection? RequestTimeoutSection { get => null; init => RequestTimeout = _sectionParser.ReadDuration(value, RequestTimeout); }
 
     /// <summary>Binds <see cref="StopTimeout"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(StopTimeout))]
-    public IConfigurationSection? StopTimeoutSection { get => null; init => StopTimeout = _configured.Duration(value, StopTimeout); }
+    public IConfigurationSection? StopTimeoutSection { get => null; init => StopTimeout = _sectionParser.ReadDuration(value, StopTimeout); }
 
     /// <summary>Binds <see cref="ReplaceVoterAfter"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(ReplaceVoterAfter))]
     public IConfigurationSection? ReplaceVoterAfterSection
     {
         get => null;
-        init => ReplaceVoterAfter = _configured.Duration(value, ReplaceVoterAfter);
+        init => ReplaceVoterAfter = _sectionParser.ReadDuration(value, ReplaceVoterAfter);
     }
 
     /// <summary>Binds <see cref="RemoveMemberAfter"/> from configuration. Do not use it in code.</summary>
@@ -373,7 +373,7 @@ public sealed class KeyValueStoreOptions
     public IConfigurationSection? RemoveMemberAfterSection
     {
         get => null;
-        init => RemoveMemberAfter = _configured.Duration(value, RemoveMemberAfter);
+        init => RemoveMemberAfter = _sectionParser.ReadDuration(value, RemoveMemberAfter);
     }
 
     /// <summary>Binds <see cref="AttestationInterval"/> from configuration. Do not use it in code.</summary>
@@ -381,56 +381,57 @@ public sealed class KeyValueStoreOptions
     public IConfigurationSection? AttestationIntervalSection
     {
         get => null;
-        init => AttestationInterval = _configured.Duration(value, AttestationInterval);
+        init => AttestationInterval = _sectionParser.ReadDuration(value, AttestationInterval);
     }
 
     /// <summary>Binds <see cref="HistoryTimeMax"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(HistoryTimeMax))]
-    public IConfigurationSection? HistoryTimeMaxSection { get => null; init => HistoryTimeMax = _configured.Duration(value, HistoryTimeMax); }
+    public IConfigurationSection? HistoryTimeMaxSection { get => null; init => HistoryTimeMax = _sectionParser.ReadDuration(value, HistoryTimeMax); }
 
     /// <summary>Binds <see cref="CompactionInterval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(CompactionInterval))]
     public IConfigurationSection? CompactionIntervalSection
     {
         get => null;
-        init => CompactionInterval = _configured.Duration(value, CompactionInterval);
+        init => CompactionInterval = _sectionParser.ReadDuration(value, CompactionInterval);
     }
 
-    internal const int KeyBytesLimit = 32 * 1024;
+    internal const int SupportedKeyBytesMax = 32 * 1024;
 
     /// <summary>Describes the copies of old data that the host keeps for a rollback. An erasure reports them, and does not delete them.</summary>
-    internal Func<IEnumerable<string>>? RollbackCopies { get; init; }
+    internal Func<IEnumerable<string>>? DescribeRollbackCopies { get; init; }
 
-    internal BackupKeys ReadBackupKeys() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
+    internal BackupKeyRing ReadBackupKeys() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
 
     /// <summary>Divides the memory budget among the components.</summary>
     internal StoreMemory DivideMemory()
     {
         long budget = Math.Max(BudgetBytesMin, MemoryBudgetBytes != 0 ? MemoryBudgetBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
-        long nodeMin = MemoryMinimum.Bytes(RequestBytesMax, Members.Count - 1);
-        long nodeBytes = Fit(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budget / 8 * 3, nodeMin));
-        long cache = Fit(CacheBytes, CacheBytesDefault, budget / 4);
-        long watches = Fit(WatchCacheBytes, WatchCacheBytesDefault, budget / 32);
+        long nodeBytesMin = MinimumMemoryCalculator.RequiredBytes(RequestBytesMax, Members.Count - 1);
+        long nodeBytes = ShrinkIfDefault(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budget / 8 * 3, nodeBytesMin));
+        long cacheBytes = ShrinkIfDefault(CacheBytes, CacheBytesDefault, budget / 4);
+        long watchCacheBytes = ShrinkIfDefault(WatchCacheBytes, WatchCacheBytesDefault, budget / 32);
         // The node never uses its whole share at once, so calls may overcommit: they get at least a third of the budget.
-        long callBytes = Math.Max(budget / 3, budget - Math.Min(nodeBytes, budget) - Math.Min(cache, budget) - (2 * Math.Min(watches, budget)));
+        long callBytes = Math.Max(
+            budget / 3, budget - Math.Min(nodeBytes, budget) - Math.Min(cacheBytes, budget) - (2 * Math.Min(watchCacheBytes, budget)));
         return new StoreMemory
         {
             BudgetBytes = budget,
             NodeBytes = nodeBytes,
-            CacheBytes = cache,
-            WatchCacheBytes = watches,
+            CacheBytes = cacheBytes,
+            WatchCacheBytes = watchCacheBytes,
             RequestBytes = Math.Max(callBytes / 5 * 2, 2L * RequestBytesMax),
             AnswerBytes = Math.Max(callBytes / 5 * 3, 4L * RequestBytesMax),
         };
 
-        static long Fit(long bytes, long defaultBytes, long share) => bytes == defaultBytes ? Math.Min(bytes, share) : bytes;
+        static long ShrinkIfDefault(long bytes, long defaultBytes, long share) => bytes == defaultBytes ? Math.Min(bytes, share) : bytes;
     }
 
     /// <summary>
     /// The clock for ticks and deadlines. A standalone member uses the system clock, because it could not even activate its format with a stopped
     /// fake clock. Such a member has no elections that a test would need to control.
     /// </summary>
-    internal TimeProvider MemberTime => Listen is null && ListenSocket is null && OpenTransport is null && Peers is null && PeerSource is null
+    internal TimeProvider NodeTimeProvider => Listen is null && ListenSocket is null && OpenTransport is null && Peers is null && PeerSource is null
         && Connections is null
         ? TimeProvider.System
         : TimeProvider;
@@ -443,7 +444,7 @@ public sealed class KeyValueStoreOptions
         MemoryBytesMax = DivideMemory().NodeBytes,
         FormatMin = MachineFormat.First,
         FormatMax = formatMax,
-        TimeProvider = MemberTime,
+        TimeProvider = NodeTimeProvider,
     }, nameof(MemoryBytesMax), nameof(TimeProvider));
 
     /// <summary>Validates the options without opening the store.</summary>
@@ -451,8 +452,8 @@ public sealed class KeyValueStoreOptions
     public IReadOnlyList<string> FindMistakes() => [.. Validate(), .. ToNodeOptions().FindMistakes()];
 
     /// <summary>Returns one message for each invalid option of the key-value layer. The node validates its own options.</summary>
-    internal IEnumerable<string> Validate() => _configured.Errors.Concat(Backup?.ValidationErrors() ?? []).Concat(Restore?.Validate() ?? [])
+    internal IEnumerable<string> Validate() => _sectionParser.Errors.Concat(Backup?.ValidationErrors() ?? []).Concat(Restore?.Validate() ?? [])
         .Concat(SettingTable<KeyValueStoreOptions>.FindErrors(this))
-        .Append(BackupKeys.Validate(nameof(BackupEncryptionKey), BackupEncryptionKey))
-        .Append(BackupKeys.Validate(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
+        .Append(BackupKeyRing.Validate(nameof(BackupEncryptionKey), BackupEncryptionKey))
+        .Append(BackupKeyRing.Validate(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
 }

@@ -25,7 +25,7 @@ public sealed record RestoreOptions
 
     /// <summary>Restores the last state that was saved at or before this time, by the clock of the member that saved it.</summary>
     /// <value>Default null, for the latest state.</value>
-    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [ConfigurationKeyName(OptionSectionParser.HiddenFromBinder)]
     [Setting(Flag = "restore-time", Help = "restore the last state that was saved by then, such as 2026-03-01T12:00:00Z")]
     public DateTimeOffset? Time { get; set; }
 
@@ -50,23 +50,24 @@ public sealed record RestoreOptions
         get => null;
         set
         {
-            ConfiguredOptions configured = new();
-            Time = configured.Value(value, TimestampText.Parse, TimestampText.ExpectedFormat) ?? Time;
-            _bindingError = configured.Errors.FirstOrDefault();
+            OptionSectionParser sectionParser = new();
+            Time = sectionParser.ReadValue(value, TimestampParser.Parse, TimestampParser.ExpectedFormat) ?? Time;
+            _bindingError = sectionParser.Errors.FirstOrDefault();
         }
     }
 
     /// <summary>Lists the options, without any secret in <see cref="Folder"/>.</summary>
     public override string ToString() =>
-        $"RestoreOptions {{ Folder = {PathText.Redact(Folder)}, Target = {Target}, Revision = {Revision}, Time = {Time}, History = {History} }}";
+        $"RestoreOptions {{ Folder = {LocalPathValidator.Redact(Folder)}, Target = {Target}, "
+        + $"Revision = {Revision}, Time = {Time}, History = {History} }}";
 
-    internal BackupKeys ReadKeys() => new(EncryptionKey, PreviousEncryptionKey);
+    internal BackupKeyRing ReadEncryptionKeys() => new(EncryptionKey, PreviousEncryptionKey);
 
     internal IEnumerable<string> Validate()
     {
         const string Setting = "Restore:Folder";
         string? path = BucketUrl.PathOrNull(Folder);
-        if ((_bindingError ?? BucketUrl.Validate(Setting, Folder) ?? PathText.FindErrorUnlessExists(Setting, path)) is { } error)
+        if ((_bindingError ?? BucketUrl.Validate(Setting, Folder) ?? LocalPathValidator.FindErrorUnlessExists(Setting, path)) is { } error)
             yield return error;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Restore needs either a Folder or a Target.";

@@ -23,10 +23,10 @@ public sealed class RestorePoint
     public long Revision => _plan.Revision;
 
     /// <summary>When the file with this revision was saved.</summary>
-    public DateTimeOffset Time => _plan.Last.Time;
+    public DateTimeOffset Time => _plan.LastChangeFile.Time;
 
     /// <inheritdoc cref="BackupRange.History"/>
-    public string History => BackupName.Describe(_plan.History.Id);
+    public string History => BackupFileName.Describe(_plan.History.Id);
 
     /// <summary>Explains why a newer backup history was skipped, or is null. That happens if its first full backup was never completed.</summary>
     /// <remarks>
@@ -35,7 +35,7 @@ public sealed class RestorePoint
     public string? Warning => _contentWarning is null ? _plan.Warning : $"{_plan.Warning} {_contentWarning}".TrimStart();
 
     /// <summary>The backup file that contains the state.</summary>
-    internal BackupName File => _plan.Last;
+    internal BackupFileName File => _plan.LastChangeFile;
 
     /// <summary>Finds a state by the names of the backup files.</summary>
     /// <param name="options">The state to find.</param>
@@ -45,16 +45,16 @@ public sealed class RestorePoint
         Find(options, TimeProvider.System, null, null, cancellationToken);
 
     internal static RestorePoint Find(
-        RestoreOptions options, TimeProvider time, RestoreReporter? reporter, BackupKeys? keys, CancellationToken cancellationToken)
+        RestoreOptions options, TimeProvider time, RestoreReporter? reporter, BackupKeyRing? keys, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
         if (string.Join(' ', options.Validate()) is { Length: > 0 } errors)
             throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
-        BackupReader reader = new(BackupReader.TargetOf(options.Folder, options.Target), time, reporter, cancellationToken)
+        BackupReader reader = new(BackupReader.ResolveTarget(options.Folder, options.Target), time, reporter, cancellationToken)
         {
-            Keys = keys ?? options.ReadKeys(),
+            Keys = keys ?? options.ReadEncryptionKeys(),
         };
-        return new RestorePoint(reader, new BackupCatalog(reader).Choose(options, time.GetUtcNow()));
+        return new RestorePoint(reader, new BackupCatalog(reader).ChoosePlan(options, time.GetUtcNow()));
     }
 
     /// <summary>
@@ -77,7 +77,7 @@ public sealed class RestorePoint
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
-        return RestoredDirectory.Create(options, directory => Build(directory, options, revisionBump, progress));
+        return RestoredDirectoryBuilder.Create(options, directory => Build(directory, options, revisionBump, progress));
     }
 
     /// <summary>Builds the member's store, and returns it open.</summary>
@@ -89,6 +89,6 @@ public sealed class RestorePoint
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
         if (reader.Reporter is null && builder.Warning is { } warning)
             BackupLog.RestoreWarning(StoreLog.Of(options), options.NodeId, _contentWarning = warning);
-        return RestoredDirectory.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, firstRevision - store.Revision));
+        return RestoredDirectoryBuilder.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, firstRevision - store.Revision));
     }
 }

@@ -23,52 +23,52 @@ internal sealed class StoreComponents
 {
     private readonly KeyValueStoreOptions _options;
     private readonly MaintenanceScheduler _maintenance;
-    private readonly WriteAdmission _admission;
+    private readonly WriteAdmissionController _admission;
     private readonly ErasureStarter _erasureStarter;
-    private MemberEraser? _eraser;
+    private LocalFileEraser? _eraser;
     private StoreMetrics? _metrics;
     private long _closingSince;
 
-    public StoreComponents(DeferredNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
+    public StoreComponents(LazyRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
         (Node, Machine, _options) = (node, machine, options);
-        Rules = new RequestRules(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
+        Rules = new StoreRequestValidator(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
         Reader = new StoreReader(machine, node);
         Memory = options.DivideMemory();
         machine.Settings = CreateApplySettings();
-        HistoryPolicy policy = new(node, Reader, options, () => node.Member is { IsConfiguredInitialMember: true });
-        StoreSpace space = new(node, machine, options.StoreBytesMax);
-        _admission = new WriteAdmission(node, machine, space, policy.CanDropHistoryForWrites);
+        HistoryLimitPolicy policy = new(node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true });
+        StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
+        _admission = new WriteAdmissionController(node, machine, spaceMonitor, policy.CanDropHistoryForWrites);
         Proposer = new StoreProposer(node, Rules, _admission, node.CallTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
-        History = new HistorySizeMonitor(node, Reader, policy, StoreLog.Of(options));
+        HistoryMonitor = new HistorySizeMonitor(node, Reader, policy, StoreLog.Of(options));
         Records = new StoreRecords(Reader, Proposer);
         if (options.Backup is { } backup)
             Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backup));
-        FormerMembers = new FormerMembers(node, Records);
-        _maintenance = new MaintenanceScheduler(node, machine, space, Proposer, History, options)
+        FormerMembers = new FormerMemberRecordCleaner(node, Records);
+        _maintenance = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, options)
         {
-            AllowCompaction = Backups is null ? null : Backups.AllowCompaction,
+            LimitCompactionRevision = Backups is null ? null : Backups.LimitCompactionRevision,
             OnLeaderTick = FormerMembers.Trim,
         };
         TimeProvider? leaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
         CustomLeaseTime = leaseTime == node.Time ? null : leaseTime;
         Leases = new StoreLeases(node, machine, Reader, Proposer, CustomLeaseTime);
-        SharedLeases shared = new(Leases, CustomLeaseTime ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
-        ExpiringWrites = new ExpiringWrites(Rules, Proposer, shared);
-        Proposer.BeforeProposal = Leases.Gate.DelayAsync;
+        SharedLeasePool leasePool = new(Leases, CustomLeaseTime ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
+        ExpiringWrites = new ExpiringWriteRunner(Rules, Proposer, leasePool);
+        Proposer.BeforeProposal = Leases.SweepGate.WaitIfReadsKeysAsync;
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.WaiterOptions);
-        (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.OnStoreClosed);
+        (machine.Signal.StoreReplaced, machine.Signal.Closed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
         machine.Compacting += Watches.ReadBeforeCompaction;
-        _maintenance.OnWitnessTick = Watches.Interrupt;
+        _maintenance.OnWitnessTick = Watches.WakeAll;
         MemberInspector inspector = new(node, machine, Reader, options, () => Status, AddFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
-        Objects = new ObjectHub(CreateObjectHost());
+        Objects = new ObjectReplicaScheduler(CreateObjectHost());
         ObjectOperations = new ObjectOperations(Objects);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
         ErasureWaiter waiter = new(node, machine.ErasureProgress);
         _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, waiter, Backups, StoreLog.Of(options));
-        Erasure = new StoreErasure(node, Reader, _erasureStarter, waiter, Backups, member => Diagnostics.NameOf(member));
+        Erasure = new ErasureService(node, Reader, _erasureStarter, waiter, Backups, member => Diagnostics.NameOf(member));
         if (node.IsOpen)
             SubscribeToErasures();
         node.ReceiveDatagrams(RouteDatagram);
@@ -84,11 +84,11 @@ internal sealed class StoreComponents
             static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
     }
 
-    public DeferredNode Node { get; }
+    public LazyRaftNode Node { get; }
 
     public KeyValueStateMachine Machine { get; }
 
-    public RequestRules Rules { get; }
+    public StoreRequestValidator Rules { get; }
 
     public StoreReader Reader { get; }
 
@@ -98,7 +98,7 @@ internal sealed class StoreComponents
 
     public StoreAlarms Alarms { get; }
 
-    public HistorySizeMonitor History { get; }
+    public HistorySizeMonitor HistoryMonitor { get; }
 
     public StoreRecords Records { get; }
 
@@ -106,21 +106,21 @@ internal sealed class StoreComponents
 
     public StoreLeases Leases { get; }
 
-    public ExpiringWrites ExpiringWrites { get; }
+    public ExpiringWriteRunner ExpiringWrites { get; }
 
     public WatchHub Watches { get; }
 
     public StoreDiagnostics Diagnostics { get; }
 
-    public ObjectHub Objects { get; }
+    public ObjectReplicaScheduler Objects { get; }
 
     public ObjectOperations ObjectOperations { get; }
 
     public StoreOperations Operations { get; }
 
-    public StoreErasure Erasure { get; }
+    public ErasureService Erasure { get; }
 
-    public FormerMembers FormerMembers { get; }
+    public FormerMemberRecordCleaner FormerMembers { get; }
 
     /// <inheritdoc cref="KeyValueStore.Completion"/>
     public Task Completion { get; }
@@ -134,7 +134,7 @@ internal sealed class StoreComponents
     /// <summary>
     /// Lists up to the given number of leases that this process holds for locks and elections. Null until a lock or an election is first used.
     /// </summary>
-    public Func<int, long[]>? HeldLeases { get; set; }
+    public Func<int, long[]>? GetHeldLeaseIds { get; set; }
 
     /// <inheritdoc cref="KeyValueStore.Status"/>
     public KeyValueStoreStatus Status
@@ -155,13 +155,13 @@ internal sealed class StoreComponents
                 CompactedRevision = store?.CompactedRevision ?? 0,
                 StoreBytes = store?.FileBytes ?? 0,
                 StoreBytesUsed = store?.UsedBytes ?? 0,
-                HistoryWarning = History.Warning,
+                HistoryWarning = HistoryMonitor.Warning,
                 WriteRefusal = _admission.RefusalReason,
                 IsRebuilding = status.IsRebuilding,
                 NotReadyReason = status.NotReadyReason,
                 WritesHaveOneCopy = status.WritesHaveOneCopy,
                 Health = status.Health,
-                Conflict = Node.Member?.Conflict,
+                Conflict = Node.ConcreteNode?.Conflict,
                 Fault = status.StopReason,
                 NodeStatus = status,
             };
@@ -172,21 +172,21 @@ internal sealed class StoreComponents
     public async ValueTask DropOldValuesAsync(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix, CancellationToken cancellationToken)
     {
         Rules.CheckKey(keyPrefix);
-        StoreCallDeadline deadline = Node.CallTimeout.Begin();
-        RecordChange declaration = TransientRecords.Add(keyPrefix, valuePrefix);
+        StoreCallDeadline deadline = Node.CallTimeout.StartDeadline();
+        RecordChange declaration = TransientValueRuleRecords.CreateAddChange(keyPrefix, valuePrefix);
         if (await Records.GetAsync(declaration.Name, serializable: false, cancellationToken).InPlace() is null)
-            await deadline.Limit(Records.ChangeAsync([declaration], cancellationToken), WriteOutcome.Unknown).InPlace();
+            await deadline.WithDeadline(Records.ChangeAsync([declaration], cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
-    /// <inheritdoc cref="ObjectHub.SnapshotBeforeStopAsync"/>
+    /// <inheritdoc cref="ObjectReplicaScheduler.SnapshotBeforeStopAsync"/>
     public Task SnapshotObjectsAsync() => Objects.SnapshotBeforeStopAsync(_options.StopTimeout / 4);
 
     /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
     public async Task CloseAsync()
     {
-        Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _options.MemberTime.GetTimestamp()), 0);
-        await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveTimesAsync(_options.StopTimeout / 4)).InPlace();
-        await (Backups is null ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups)).InPlace();
+        Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _options.NodeTimeProvider.GetTimestamp()), 0);
+        await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveDeadlinesAsync(_options.StopTimeout / 4)).InPlace();
+        await (Backups is null ? Node.StopAsync(CloseMachineAsync) : BackUpAndStopAsync(Backups)).InPlace();
     }
 
     private ApplySettings CreateApplySettings() => new()
@@ -194,10 +194,10 @@ internal sealed class StoreComponents
         IsAbandoned = HasCloseTimedOut,
         // A response is in memory twice: as pairs, and encoded.
         ResponseBytesMax = Memory.AnswerBytes / 2,
-        Journal = _options.Backup is null ? null : new TableJournal(BackupState.RecordName),
+        Journal = _options.Backup is null ? null : new MetadataChangeJournal(BackupState.RecordName),
     };
 
-    private ObjectHost CreateObjectHost() => new()
+    private ObjectHostServices CreateObjectHost() => new()
     {
         Node = Node,
         Reader = Reader,
@@ -208,24 +208,24 @@ internal sealed class StoreComponents
         Logger = StoreLog.Of(_options),
         KeepsOldValues = _options.Backup is not null,
         WaitUntilOpenAsync = Node.OpenOnDemandAsync,
-        StoreBytesUsed = () => Machine.Store.UsedBytes,
-        ErasureRequested = () => Machine.Erasure.PendingRevision,
-        QuotaBytes = StoreSpace.QuotaOf(_options.StoreBytesMax),
-        ReserveBytes = _options.StoreBytesMax - StoreSpace.QuotaOf(_options.StoreBytesMax),
+        GetStoreBytesUsed = () => Machine.Store.UsedBytes,
+        GetPendingErasureRevision = () => Machine.Erasure.PendingRevision,
+        QuotaBytes = StoreSpaceMonitor.QuotaOf(_options.StoreBytesMax),
+        ReserveBytes = _options.StoreBytesMax - StoreSpaceMonitor.QuotaOf(_options.StoreBytesMax),
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
 
     private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
-        await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.TransientPrefix, CancellationToken.None).InPlace();
-        if (History.Policy.CreateObjectsLimitRecord(usedBytes) is { } limitRecord)
+        await DropOldValuesAsync(KeyRange.Bytes(ObjectKeyLayout.RootPrefix), ObjectValueEnvelope.TransientPrefix, CancellationToken.None).InPlace();
+        if (HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes) is { } limitRecord)
             await Records.ChangeAsync([limitRecord]).InPlace();
     }
 
     // Called once the node is open, because its log does not exist before.
     private void SubscribeToErasures()
     {
-        _eraser = new MemberEraser(Node, Machine, Machine.LogEraser, Reader, Proposer, Backups, _options);
+        _eraser = new LocalFileEraser(Node, Machine, Machine.LogEraser, Reader, Proposer, Backups, _options);
         Machine.ErasureChanged += WakeForErasure;
         WakeForErasure();
     }
@@ -243,10 +243,10 @@ internal sealed class StoreComponents
 
     private void RouteDatagram(NodeId from, ReadOnlyMemory<byte> datagram)
     {
-        if (FactsMessage.HasMarker(datagram.Span))
+        if (DiagnosticsDatagram.HasMarker(datagram.Span))
             Diagnostics.Exchange.Receive(from, datagram);
-        else if (MemberProbe.HasMarker(datagram.Span))
-            Objects.Probe.Receive(from, datagram);
+        else if (ObjectVersionProber.IsProbeDatagram(datagram.Span))
+            Objects.Prober.Receive(from, datagram);
         else
             Leases.Receive(from, datagram);
     }
@@ -254,8 +254,8 @@ internal sealed class StoreComponents
     private void AddFacts(MemberFacts facts)
     {
         (facts.Objects, facts.ObjectCount) = ObjectOperations.Describe();
-        facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
-        if (Node.Member?.GetDiskStatus() is { } disk)
+        facts.Leases = GetHeldLeaseIds?.Invoke(MemberInspector.ItemsMax) ?? [];
+        if (Node.ConcreteNode?.GetDiskStatus() is { } disk)
         {
             (facts.Flushes, facts.FlushMilliseconds) = (disk.Flushes, disk.MedianFlushTime.TotalMilliseconds);
             facts.IsShortOfSpace = disk.IsShortOfSpace;
@@ -271,12 +271,12 @@ internal sealed class StoreComponents
         throw fault;
     }
 
-    private async Task SaveAndStopAsync(BackupScheduler backups)
+    private async Task BackUpAndStopAsync(BackupScheduler backups)
     {
         try
         {
-            await (Node.Member?.WaitUntilMayCloseAsync() ?? Task.CompletedTask).InPlace();
-            await backups.SaveLastAsync(_options.StopTimeout / 2).InPlace();
+            await (Node.ConcreteNode?.WaitUntilMayCloseAsync() ?? Task.CompletedTask).InPlace();
+            await backups.SaveFinalBackupAsync(_options.StopTimeout / 2).InPlace();
         }
         finally
         {
@@ -287,7 +287,7 @@ internal sealed class StoreComponents
 
     // Whether closing has exceeded the stop timeout. Never true before the node has stopped, because a caller may still be waiting for a result.
     private bool HasCloseTimedOut() => Volatile.Read(ref _closingSince) is not 0 and var since
-        && _options.MemberTime.GetElapsedTime(since) >= _options.StopTimeout && Node.Status.StopReason is not null;
+        && _options.NodeTimeProvider.GetElapsedTime(since) >= _options.StopTimeout && Node.Status.StopReason is not null;
 
     private async ValueTask CloseMachineAsync()
     {

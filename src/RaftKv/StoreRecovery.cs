@@ -79,8 +79,8 @@ public static class StoreRecovery
         long revision = 0;
         try
         {
-            BackupKeys keys = options.ReadBackupKeys();
-            DecryptingStream Decrypt() => new(backup, EncryptedFormat.SingleFileName, keys, "The backup");
+            BackupKeyRing keys = options.ReadBackupKeys();
+            DecryptingStream Decrypt() => new(backup, EncryptedBackupFormat.StandaloneBackupName, keys, "The backup");
             if (backup.CanSeek)
             {
                 // Refuse a wrong key before the directory changes. Rewind, so that the caller can use the stream again if the directory is refused.
@@ -92,10 +92,10 @@ public static class StoreRecovery
             ClusterRecovery.Found(options.ToNodeOptions(), directory =>
             {
                 using (DecryptingStream content = Decrypt())
-                    Copy(content, directory);
-                using MvccStore store = RestoredDirectory.Complete(MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
+                    ImportBackup(content, directory);
+                using MvccStore store = RestoredDirectoryBuilder.Complete(MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
                 revision = store.Revision;
-                return Position(store);
+                return AppliedPositionOf(store);
             });
         }
         catch (InvalidDataException damage)
@@ -148,9 +148,9 @@ public static class StoreRecovery
     }
 
     // The copy is verified as a whole before it becomes the store.
-    private static void Copy(Stream backup, IStorageDirectory directory)
+    private static void ImportBackup(Stream backup, IStorageDirectory directory)
     {
-        using StoreImport copy = new(directory);
+        using StoreImporter import = new(directory);
         byte[] buffer = new byte[BufferBytes];
         long offset = 0;
         for (int read = backup.ReadAtLeast(buffer, buffer.Length, false); read > 0; read = backup.ReadAtLeast(buffer, buffer.Length, false))
@@ -163,18 +163,18 @@ public static class StoreRecovery
                     WriteOutcome.NotApplied)
                 { Error = RaftKvError.Storage };
             }
-            copy.Write(buffer.AsSpan(0, read));
+            import.Write(buffer.AsSpan(0, read));
             offset += read;
         }
-        copy.Verify().Complete();
+        import.Verify().Complete();
     }
 
     private static LogPosition ReadAppliedPosition(GroupId group, IStorageDirectory directory)
     {
         using MvccStore store = MvccStore.Open(directory, SmallCacheOptions);
-        return Position(store);
+        return AppliedPositionOf(store);
     }
 
-    private static LogPosition Position(MvccStore store) =>
+    private static LogPosition AppliedPositionOf(MvccStore store) =>
         new(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
 }

@@ -23,7 +23,7 @@ internal static class StoreStartup
             LogIndex committed = node.Status.Raft.Commit;
             try
             {
-                await node.Recovered.WaitAsync(options.RequestTimeout, options.MemberTime, cancellationToken).InPlace();
+                await node.Recovered.WaitAsync(options.RequestTimeout, options.NodeTimeProvider, cancellationToken).InPlace();
                 return;
             }
             catch (TimeoutException) when (node.Status.Raft is { Configuration.Voters: [_] } status

@@ -17,7 +17,7 @@ internal static class Crc32C
     private const int LaneBytes = 512;
     private const int LaneWords = LaneBytes / sizeof(ulong);
 
-    private static readonly uint[] LaneShiftTable = BuildShift();
+    private static readonly uint[] LaneShiftTable = BuildLaneShiftTable();
 
     /// <summary>Computes the standard checksum.</summary>
     public static uint Compute(ReadOnlySpan<byte> data) => Compute(0, data);
@@ -26,29 +26,29 @@ internal static class Crc32C
     /// <remarks>A checksum as the salt continues that checksum: <c>Compute(Compute(a), b)</c> is the checksum of a followed by b.</remarks>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static uint Compute(uint salt, ReadOnlySpan<byte> data) =>
-        Sse42.X64.IsSupported ? Compute<Sse42Step>(salt, data) : Compute<PortableStep>(salt, data);
+        Sse42.X64.IsSupported ? Compute<Sse42CrcUpdater>(salt, data) : Compute<PortableCrcUpdater>(salt, data);
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private static uint Compute<TStep>(uint salt, ReadOnlySpan<byte> data)
-        where TStep : struct, IStep
+    private static uint Compute<TUpdater>(uint salt, ReadOnlySpan<byte> data)
+        where TUpdater : struct, ICrcUpdater
     {
         uint crc = ~salt;
         while (data.Length >= 3 * LaneBytes)
         {
-            crc = SumLanes<TStep>(crc, MemoryMarshal.Cast<byte, ulong>(data[..(3 * LaneBytes)]));
+            crc = SumLanes<TUpdater>(crc, MemoryMarshal.Cast<byte, ulong>(data[..(3 * LaneBytes)]));
             data = data[(3 * LaneBytes)..];
         }
 
         foreach (ulong word in MemoryMarshal.Cast<byte, ulong>(data))
-            crc = TStep.Add(crc, word);
+            crc = TUpdater.Add(crc, word);
         foreach (byte value in data[(data.Length & -sizeof(ulong))..])
             crc = BitOperations.Crc32C(crc, value);
         return ~crc;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private static uint SumLanes<TStep>(uint crc, ReadOnlySpan<ulong> words)
-        where TStep : struct, IStep
+    private static uint SumLanes<TUpdater>(uint crc, ReadOnlySpan<ulong> words)
+        where TUpdater : struct, ICrcUpdater
     {
         ReadOnlySpan<ulong> first = words[..LaneWords];
         ReadOnlySpan<ulong> second = words.Slice(LaneWords, LaneWords);
@@ -57,9 +57,9 @@ internal static class Crc32C
         uint thirdCrc = 0;
         for (int i = 0; i < first.Length && i < second.Length && i < third.Length; i++)
         {
-            crc = TStep.Add(crc, first[i]);
-            secondCrc = TStep.Add(secondCrc, second[i]);
-            thirdCrc = TStep.Add(thirdCrc, third[i]);
+            crc = TUpdater.Add(crc, first[i]);
+            secondCrc = TUpdater.Add(secondCrc, second[i]);
+            thirdCrc = TUpdater.Add(thirdCrc, third[i]);
         }
 
         return Shift(Shift(crc) ^ secondCrc) ^ thirdCrc;
@@ -70,7 +70,7 @@ internal static class Crc32C
         ^ LaneShiftTable[512 + (byte)(crc >> 16)] ^ LaneShiftTable[768 + (crc >> 24)];
 
     /// <summary>Builds the table that advances a CRC over one lane of zeros. It has 256 entries for each of the CRC's four bytes.</summary>
-    private static uint[] BuildShift()
+    private static uint[] BuildLaneShiftTable()
     {
         uint[] table = new uint[4 * 256];
         for (int position = 0; position < 4; position++)
@@ -87,18 +87,18 @@ internal static class Crc32C
         return table;
     }
 
-    private interface IStep
+    private interface ICrcUpdater
     {
         static abstract uint Add(uint crc, ulong word);
     }
 
     // In native code compiled for generic x64, BitOperations checks for SSE 4.2 on every word, which costs more than the instruction.
-    private readonly struct Sse42Step : IStep
+    private readonly struct Sse42CrcUpdater : ICrcUpdater
     {
         public static uint Add(uint crc, ulong word) => (uint)Sse42.X64.Crc32(crc, word);
     }
 
-    private readonly struct PortableStep : IStep
+    private readonly struct PortableCrcUpdater : ICrcUpdater
     {
         public static uint Add(uint crc, ulong word) =>
             BitOperations.Crc32C(crc, BitConverter.IsLittleEndian ? word : System.Buffers.Binary.BinaryPrimitives.ReverseEndianness(word));

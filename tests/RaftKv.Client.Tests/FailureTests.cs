@@ -144,7 +144,7 @@ public sealed class FailureTests(Homes homes)
     [InlineData("a:2379/path", "endpoint 'a:2379/path'")]
     public void Invalid_endpoints_fail_validation_with_an_error_that_names_the_problem(string endPoints, string named)
     {
-        RaftKvException wrong = Assert.Throws<RaftKvException>(() => new RaftKvClientOptions { EndPoints = endPoints }.Check());
+        RaftKvException wrong = Assert.Throws<RaftKvException>(() => new RaftKvClientOptions { EndPoints = endPoints }.ValidateAndGetAddresses());
         Assert.Equal(RaftKvError.InvalidOptions, wrong.Error);
         Assert.Contains(named, wrong.Message, StringComparison.Ordinal);
     }
@@ -154,7 +154,7 @@ public sealed class FailureTests(Homes homes)
     {
         RaftKvClientOptions options = new() { EndPoints = "a, b:1, http://c, https://d:443, [::1]:5, [::1], http://e:80/" };
         string[] expected = ["http://a:2379/", "http://b:1/", "http://c:2379/", "https://d/", "http://[::1]:5/", "http://[::1]:2379/", "http://e/"];
-        Assert.Equal(expected, options.Check().Select(address => address.AbsoluteUri));
+        Assert.Equal(expected, options.ValidateAndGetAddresses().Select(address => address.AbsoluteUri));
     }
 
     [Fact]
@@ -170,7 +170,8 @@ public sealed class FailureTests(Homes homes)
         Assert.Equal(("root:", "p@ss:word", "/ca&.pem"), (read.User, read.Password, read.TrustedCaFile));
         Assert.Equal((TimeSpan.FromSeconds(3), Short), (read.RequestTimeout, read.ConnectTimeout));
         Assert.StartsWith("etcd://", given.EndPoints, StringComparison.Ordinal);
-        Assert.Equal("http://c:2379/", ConnectionStringParser.Resolve(new RaftKvClientOptions { EndPoints = "ETCD://c" }).Check()[0].AbsoluteUri);
+        Assert.Equal("http://c:2379/", ConnectionStringParser.Resolve(new RaftKvClientOptions { EndPoints = "ETCD://c" })
+            .ValidateAndGetAddresses()[0].AbsoluteUri);
     }
 
     [Theory]

@@ -23,7 +23,7 @@ public sealed class SharedReadTests
         _responses.SetResult();
         Assert.Equal(Keys, (await Task.WhenAll(reads)).Select(static pair => pair!.ValueText));
         Assert.Equal(Keys.Order(), server.Requests.SelectMany(static keys => keys).Order());
-        Assert.InRange(server.Requests.Count, ReadBatcher.RequestsMax + 1, Readers / 4);
+        Assert.InRange(server.Requests.Count, ReadBatcher.InFlightRequestsMax + 1, Readers / 4);
 
         server.Requests.Clear();
         foreach (string key in Keys)
@@ -95,7 +95,7 @@ public sealed class SharedReadTests
             keys => keys.Contains("stuck") ? RespondLaterAsync(keys) : Task.FromResult(Status.DefaultSuccess));
         ManualTime time = new();
         await using RaftKvClient client = TestClient.Connect(server.Address, time);
-        Task<KeyValue?>[] stuck = [.. Enumerable.Range(0, ReadBatcher.RequestsMax).Select(_ => client.GetAsync("stuck").AsTask())];
+        Task<KeyValue?>[] stuck = [.. Enumerable.Range(0, ReadBatcher.InFlightRequestsMax).Select(_ => client.GetAsync("stuck").AsTask())];
         Task<KeyValue?> first = client.GetAsync("first").AsTask();
 
         time.Advance(TimeSpan.FromSeconds(1));

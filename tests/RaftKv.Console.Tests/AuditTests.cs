@@ -88,7 +88,7 @@ public sealed class AuditTests : IDisposable
     [Fact]
     public void Quotes_and_control_characters_in_audited_text_are_escaped()
     {
-        AuditTarget target = new();
+        AuditTargetBuilder target = new();
         target.AddText("key", [.. Encoding.UTF8.GetBytes("ü{0}\" user=\"root\\\r\n\u001b[2J\u202e\u2028"), 0xff]);
         target.AddText("name", Encoding.UTF8.GetBytes(new string('a', 5000)));
 
@@ -101,7 +101,7 @@ public sealed class AuditTests : IDisposable
     public void The_audit_of_an_unknown_request_omits_text_that_may_be_a_value()
     {
         using JsonDocument request = JsonDocument.Parse("""{"key":"YT8/","payload":"secret","deep":{"days":30,"force":true,"dry":false}}""");
-        AuditTarget target = new();
+        AuditTargetBuilder target = new();
 
         target.AddJson(request.RootElement);
 

@@ -14,9 +14,9 @@ public sealed class DiagnosisTests
         ClusterFacts busy = Three(committed: 900_000, third => third.Applied = 1000);
         ClusterFacts stuck = Three(committed: 1000, third => third.Applied = 999);
 
-        Assert.Empty(Diagnosis.Evaluate(busy, earlier));
-        Assert.Empty(Diagnosis.Evaluate(stuck, null));
-        Assert.StartsWith("Member c lacks 1 entry", Assert.Single(Diagnosis.Evaluate(stuck, earlier)).Text, StringComparison.Ordinal);
+        Assert.Empty(ClusterDiagnoser.Evaluate(busy, earlier));
+        Assert.Empty(ClusterDiagnoser.Evaluate(stuck, null));
+        Assert.StartsWith("Member c lacks 1 entry", Assert.Single(ClusterDiagnoser.Evaluate(stuck, earlier)).Text, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -25,10 +25,10 @@ public sealed class DiagnosisTests
         ClusterFacts facts = Three(committed: 10);
         facts.Answers = [.. facts.Answers.Take(2)];
         facts.Answers[0].Peers = [new PeerFacts(3, Match: 10, Lag: 0)];
-        Assert.Empty(Diagnosis.Evaluate(facts, facts));
+        Assert.Empty(ClusterDiagnoser.Evaluate(facts, facts));
 
         facts.Answers[0].Peers = [new PeerFacts(3, Match: 4, Lag: 6)];
-        Assert.Equal(CheckNames.Lag, Assert.Single(Diagnosis.Evaluate(facts, facts)).Check);
+        Assert.Equal(CheckNames.Lag, Assert.Single(ClusterDiagnoser.Evaluate(facts, facts)).Check);
     }
 
     [Fact]
@@ -40,7 +40,7 @@ public sealed class DiagnosisTests
             Answers = [new() { Id = 1, LastTerm = 2, LastIndex = 90 }, new() { Id = 2, LastTerm = 3, LastIndex = 80 }],
         };
 
-        Finding finding = Assert.Single(Diagnosis.Evaluate(facts, null));
+        Finding finding = Assert.Single(ClusterDiagnoser.Evaluate(facts, null));
 
         Assert.Equal(["c", "d", "e"], finding.Members);
         Assert.Contains("stop member b,", finding.NextStep, StringComparison.Ordinal);
@@ -53,7 +53,7 @@ public sealed class DiagnosisTests
         foreach (MemberFacts response in facts.Answers)
             response.Leader = null;
 
-        Assert.DoesNotContain("force", Assert.Single(Diagnosis.Evaluate(facts, null)).NextStep, StringComparison.Ordinal);
+        Assert.DoesNotContain("force", Assert.Single(ClusterDiagnoser.Evaluate(facts, null)).NextStep, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -69,22 +69,23 @@ public sealed class DiagnosisTests
         foreach (MemberFacts response in facts.Answers)
             response.Certificates = [new CertificateFacts("members", "CN=root", end.AddHours(-lifeHours), end)];
 
-        Assert.Equal(severity, Diagnosis.Evaluate(facts, null).SingleOrDefault()?.Severity);
+        Assert.Equal(severity, ClusterDiagnoser.Evaluate(facts, null).SingleOrDefault()?.Severity);
     }
 
     [Fact]
     public void Hashes_on_either_side_of_a_compaction_are_not_compared()
     {
-        Assert.Empty(Diagnosis.Evaluate(Three(committed: 10, third => third.Hash = new HashFacts(5, 10, 2)), null));
-        Assert.Equal(["c"], Assert.Single(Diagnosis.Evaluate(Three(committed: 10, third => third.Hash = new HashFacts(0, 10, 2)), null)).Members);
+        Assert.Empty(ClusterDiagnoser.Evaluate(Three(committed: 10, third => third.Hash = new HashFacts(5, 10, 2)), null));
+        Assert.Equal(
+            ["c"], Assert.Single(ClusterDiagnoser.Evaluate(Three(committed: 10, third => third.Hash = new HashFacts(0, 10, 2)), null)).Members);
     }
 
     [Fact]
     public void A_few_slow_flushes_are_not_reported_and_critical_findings_are_listed_first()
     {
-        Assert.Empty(Diagnosis.Evaluate(Three(committed: 10, third => (third.Flushes, third.FlushMilliseconds) = (4, 5000)), null));
+        Assert.Empty(ClusterDiagnoser.Evaluate(Three(committed: 10, third => (third.Flushes, third.FlushMilliseconds) = (4, 5000)), null));
         ClusterFacts both = Three(committed: 10, third => (third.Flushes, third.FlushMilliseconds, third.IsShortOfSpace) = (5, 100, true));
-        Assert.Equal([CheckNames.Space, CheckNames.Flush], Diagnosis.Evaluate(both, null).Select(finding => finding.Check));
+        Assert.Equal([CheckNames.Space, CheckNames.Flush], ClusterDiagnoser.Evaluate(both, null).Select(finding => finding.Check));
     }
 
     [Fact]
@@ -92,7 +93,7 @@ public sealed class DiagnosisTests
     {
         const string Report = "two processes claim to be member 3; stop one of them, or give it its own NodeId";
 
-        Finding finding = Assert.Single(Diagnosis.Evaluate(Three(committed: 10, third => third.Conflict = Report), null));
+        Finding finding = Assert.Single(ClusterDiagnoser.Evaluate(Three(committed: 10, third => third.Conflict = Report), null));
 
         Assert.Equal((CheckNames.Quorum, true, Report), (finding.Check, finding.IsCritical, finding.Text));
         Assert.DoesNotContain("which cluster", finding.NextStep, StringComparison.Ordinal);
@@ -102,12 +103,12 @@ public sealed class DiagnosisTests
     public void A_diagnosis_is_inconclusive_if_no_finding_explains_the_reduced_fault_tolerance()
     {
         ClusterFacts facts = Three(committed: 10);
-        Assert.True(Diagnosis.IsConclusive(facts, null));
+        Assert.True(ClusterDiagnoser.IsConclusive(facts, null));
 
         facts.Answers[0].Health = new HealthFacts(FailuresTolerated: 0, Absent: [], Activity: "");
 
-        Assert.Empty(Diagnosis.Evaluate(facts, null));
-        Assert.False(Diagnosis.IsConclusive(facts, null));
+        Assert.Empty(ClusterDiagnoser.Evaluate(facts, null));
+        Assert.False(ClusterDiagnoser.IsConclusive(facts, null));
     }
 
     [Fact]
@@ -116,7 +117,7 @@ public sealed class DiagnosisTests
         ClusterFacts facts = ClusterFacts.Parse(
             """{"members":[{"id":1,"name":"a","votes":true,"zone":"x"}],"answers":[{"id":1,"leader":1,"temperature":7}]}""");
 
-        Assert.Empty(Diagnosis.Evaluate(facts, facts));
+        Assert.Empty(ClusterDiagnoser.Evaluate(facts, facts));
     }
 
     [Theory]
@@ -139,7 +140,7 @@ public sealed class DiagnosisTests
             Answers = [.. zones.Select((zone, at) => new MemberFacts { Id = at + 1, Leader = 1, Zone = zone == '-' ? null : $"{zone}" })],
         };
 
-        Assert.Equal(isReported ? [CheckNames.Zone] : [], Diagnosis.Evaluate(facts, null).Select(finding => finding.Check));
+        Assert.Equal(isReported ? [CheckNames.Zone] : [], ClusterDiagnoser.Evaluate(facts, null).Select(finding => finding.Check));
     }
 
     private static ClusterFacts Three(long committed, Action<MemberFacts>? changeThird = null)

@@ -18,8 +18,8 @@ public sealed class HashCoverageTests
                 ("1", "no other member has a hash of the same revisions"), ("2", "it is at revision 5, which another member has compacted"),
                 ("3", "it did not respond when the hashes were taken"),
             ],
-            HashCoverage.NotCompared(hashed, latest));
+            HashCheckCoverage.ListUncomparedMembers(hashed, latest));
         responses[1].Hash = responses[0].Hash;
-        Assert.Equal("3", Assert.Single(HashCoverage.NotCompared(hashed, latest)).Member);
+        Assert.Equal("3", Assert.Single(HashCheckCoverage.ListUncomparedMembers(hashed, latest)).Member);
     }
 }

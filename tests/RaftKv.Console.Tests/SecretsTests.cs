@@ -186,7 +186,7 @@ public sealed class SecretsTests : IAsyncDisposable
     }
 
     private Task UntilEvaluatedAsync() => _app!.Services.GetServices<IHostedService>().OfType<BackgroundService>()
-        .Single(static service => service.GetType().Name == "UnprotectedApiWarning").ExecuteTask!;
+        .Single(static service => service.GetType().Name == "UnprotectedApiWarningService").ExecuteTask!;
 
     private async Task StartAsync(Action<WebApplication> map, string environment = "Production", bool servesSecrets = false)
     {

@@ -8,7 +8,7 @@ using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
-/// <summary>Source: <see cref="Calls.LongLivedStreams"/>.</summary>
+/// <summary>Source: <see cref="Calls.LongLivedStreamRunner"/>.</summary>
 public sealed class EndlessStreamTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;

@@ -11,12 +11,12 @@ public sealed class ErrorMapTests
         RaftKvError[] ambiguous = [RaftKvError.NoLeader, RaftKvError.Stopped, RaftKvError.AnswerTooLarge];
 
         Assert.All(Enum.GetValues<RaftKvError>().Except(ambiguous), static error => Assert.Equal(
-            (error, EtcdStatus.TimedOut),
-            (error, ErrorMap.Translate(new RaftKvException("In doubt.", WriteOutcome.Unknown) { Error = error }, isRead: false))));
+            (error, EtcdErrorStatus.TimedOut),
+            (error, EtcdErrorMapper.Translate(new RaftKvException("In doubt.", WriteOutcome.Unknown) { Error = error }, isRead: false))));
     }
 
     [Fact]
     public void A_write_rejected_as_busy_maps_to_TooManyRequests() => Assert.Equal(
-        EtcdStatus.TooManyRequests,
-        ErrorMap.Translate(new RaftKvException("Busy.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy }, isRead: false));
+        EtcdErrorStatus.TooManyRequests,
+        EtcdErrorMapper.Translate(new RaftKvException("Busy.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy }, isRead: false));
 }

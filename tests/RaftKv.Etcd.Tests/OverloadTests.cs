@@ -30,12 +30,12 @@ public sealed class OverloadTests
     {
         ManualTime time = new();
         LogThrottle throttle = new(time);
-        Assert.Equal(10, Enumerable.Range(0, 25).Count(number => throttle.Allows(out _)));
+        Assert.Equal(10, Enumerable.Range(0, 25).Count(number => throttle.ShouldLog(out _)));
 
         time.Advance(TimeSpan.FromSeconds(10));
 
-        Assert.Equal((true, 15), (throttle.Allows(out long suppressed), suppressed));
-        Assert.Equal((true, 0), (throttle.Allows(out suppressed), suppressed));
+        Assert.Equal((true, 15), (throttle.ShouldLog(out long suppressed), suppressed));
+        Assert.Equal((true, 0), (throttle.ShouldLog(out suppressed), suppressed));
     }
 
     [Long]

@@ -56,7 +56,7 @@ public sealed class EtcdDirectoryTests
     {
         EtcdMembership members = new();
         static EtcdLogEntry Change(int kind, ulong id, string context) => new(1, 1, true, new Messages.ProtoWriter()
-            .Number(1, 0).Number(2, (ulong)kind).Number(3, id).Bytes(4, System.Text.Encoding.UTF8.GetBytes(context)).ToArray());
+            .WriteNumber(1, 0).WriteNumber(2, (ulong)kind).WriteNumber(3, id).WriteBytes(4, System.Text.Encoding.UTF8.GetBytes(context)).ToArray());
         Assert.True(members.Apply(Change(0, 1, """{"id":1,"peerURLs":["http://a:1"],"name":"a"}""")));
         Assert.False(members.Apply(Change(0, 2, """{"id":2,"peerURLs":["http://a:1"]}""")));
         Assert.True(members.Apply(Change(3, 2, """{"id":2,"peerURLs":["http://b:1"],"isLearner":true}""")));
@@ -87,7 +87,7 @@ public sealed class EtcdDirectoryTests
         using (FileStream file = File.Create(Path.Combine(directory, "member/wal", EtcdLogWriter.FirstSegmentName)))
         {
             EtcdLogWriter log = new(file);
-            log.Begin(self, 9);
+            log.WriteHeader(self, 9);
             foreach (EtcdLogEntry entry in entries)
                 log.Write(entry);
             log.Write(new HardState(1, 1, 2));
@@ -103,23 +103,25 @@ public sealed class EtcdDirectoryTests
         EtcdMembership members = new();
         void Request(string method, string path, ulong ends = 0, bool isConditional = false, bool isRecursive = false, ulong time = 0) =>
             Assert.False(members.Apply(new EtcdLogEntry(1, 1, false, new Messages.ProtoWriter()
-                .Number(1, 1).Bytes(2, System.Text.Encoding.UTF8.GetBytes(method)).Bytes(3, System.Text.Encoding.UTF8.GetBytes(path)).Bytes(4, "v"u8)
-                .Number(5, 0).Bytes(6, isConditional ? "old"u8 : default).Number(7, 0).Number(9, ends).Number(12, isRecursive ? 1ul : 0)
-                .Number(15, time).ToArray())));
+                .WriteNumber(1, 1).WriteBytes(2, System.Text.Encoding.UTF8.GetBytes(method)).WriteBytes(
+                    3, System.Text.Encoding.UTF8.GetBytes(path)).WriteBytes(4, "v"u8)
+                .WriteNumber(5, 0).WriteBytes(6, isConditional ? "old"u8 : default).WriteNumber(7, 0).WriteNumber(9, ends)
+                .WriteNumber(12, isRecursive ? 1ul : 0)
+                .WriteNumber(15, time).ToArray())));
         Request("PUT", "/1/absent", isConditional: true);
-        Assert.Null(members.V2Keys.First);
+        Assert.Null(members.V2Keys.FirstKey);
         Request("PUT", "/1/a/b");
         Request("PUT", "/1/lock", ends: 100);
         Request("DELETE", "/1/a/b", isConditional: true);
-        Assert.Equal("/a/b", members.V2Keys.First);
+        Assert.Equal("/a/b", members.V2Keys.FirstKey);
         Request("DELETE", "/1/a", isRecursive: true);
-        Assert.Equal("/lock", members.V2Keys.First);
+        Assert.Equal("/lock", members.V2Keys.FirstKey);
         Request("SYNC", "", time: 99);
-        Assert.Equal("/lock", members.V2Keys.First);
+        Assert.Equal("/lock", members.V2Keys.FirstKey);
         Request("SYNC", "", time: 100);
-        Assert.Null(members.V2Keys.First);
+        Assert.Null(members.V2Keys.FirstKey);
         Request("POST", "/1");
-        Assert.Equal("/1", members.V2Keys.First);
+        Assert.Equal("/1", members.V2Keys.FirstKey);
     }
 
     [Theory]

@@ -49,8 +49,8 @@ public sealed class LivedLogTests : IDisposable
     [Fact]
     public void An_unapplied_second_learner_is_dropped_before_etcd_3_6_and_otherwise_rejected()
     {
-        static EtcdLogEntry Add(ulong id, ulong kind) => new(1, id, true, new ProtoWriter().Number(2, kind).Number(3, id)
-            .Bytes(4, Encoding.UTF8.GetBytes($$"""{"id":{{id}},"peerURLs":["http://{{id}}:1"]}""")).ToArray());
+        static EtcdLogEntry Add(ulong id, ulong kind) => new(1, id, true, new ProtoWriter().WriteNumber(2, kind).WriteNumber(3, id)
+            .WriteBytes(4, Encoding.UTF8.GetBytes($$"""{"id":{{id}},"peerURLs":["http://{{id}}:1"]}""")).ToArray());
         Write(log => Array.ForEach([Add(1, 0), Add(2, 3), Add(3, 3)], log.Write));
         using (EtcdDirectory opened = EtcdDirectory.Open(_directory))
             Assert.Equal([1ul, 2ul], opened.Members.Members.Select(member => member.Id));
@@ -93,7 +93,7 @@ public sealed class LivedLogTests : IDisposable
     {
         using FileStream file = File.Create(Path.Combine(_directory, "member/wal", EtcdLogWriter.FirstSegmentName));
         EtcdLogWriter log = new(file);
-        log.Begin(1, 9);
+        log.WriteHeader(1, 9);
         fill(log);
     }
 }

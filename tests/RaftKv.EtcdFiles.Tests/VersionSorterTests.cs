@@ -22,7 +22,7 @@ public sealed class VersionSorterTests : IDisposable
     {
         int[] order = [.. Enumerable.Range(1, Versions)];
         new Random(1).Shuffle(order);
-        SortingMemory memory = new(memoryBytes);
+        SortMemoryBudget memory = new(memoryBytes);
         using VersionSorter sorter = new(_folder.FullName, partBytes, memory);
         KeyWriter writer = new(sorter);
         foreach (int at in order)
@@ -44,7 +44,7 @@ public sealed class VersionSorterTests : IDisposable
         });
         Assert.Equal(expected, sorted);
         sorter.Dispose();
-        Assert.True(memory.TryTake(memoryBytes));
+        Assert.True(memory.TryReserve(memoryBytes));
     }
 
     [Theory]
@@ -52,7 +52,7 @@ public sealed class VersionSorterTests : IDisposable
     [InlineData(1 << 30)]
     public void A_sorter_disposed_midway_releases_its_files_and_memory(int memoryBytes)
     {
-        SortingMemory memory = new(memoryBytes);
+        SortMemoryBudget memory = new(memoryBytes);
         using (VersionSorter sorter = new(_folder.FullName, partBytes: 20_000, memory))
         {
             KeyWriter writer = new(sorter);
@@ -60,7 +60,7 @@ public sealed class VersionSorterTests : IDisposable
                 Write(writer, at);
         }
         Assert.Empty(_folder.EnumerateFileSystemInfos());
-        Assert.True(memory.TryTake(memoryBytes));
+        Assert.True(memory.TryReserve(memoryBytes));
     }
 
     [Fact]
@@ -91,18 +91,18 @@ public sealed class VersionSorterTests : IDisposable
     [Fact]
     public void Concurrent_sorters_share_one_memory_budget()
     {
-        SortingMemory memory = new(100);
-        Assert.True(memory.TryTake(60));
-        Assert.False(memory.TryTake(60));
-        Assert.True(memory.TryTake(40));
-        memory.Return(60);
-        Assert.True(memory.TryTake(60));
+        SortMemoryBudget memory = new(100);
+        Assert.True(memory.TryReserve(60));
+        Assert.False(memory.TryReserve(60));
+        Assert.True(memory.TryReserve(40));
+        memory.Release(60);
+        Assert.True(memory.TryReserve(60));
     }
 
     [Fact]
     public void Writing_to_a_sorter_fails_if_its_folder_does_not_exist()
     {
-        using VersionSorter sorter = new(Path.Combine(_folder.FullName, "nowhere"), partBytes: 1000, new SortingMemory(0));
+        using VersionSorter sorter = new(Path.Combine(_folder.FullName, "nowhere"), partBytes: 1000, new SortMemoryBudget(0));
         KeyWriter writer = new(sorter);
         Assert.ThrowsAny<IOException>(() =>
         {

@@ -60,7 +60,7 @@ public sealed class CacheTests
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
         ShiftedTime time = new();
-        StoreCache cache = new(host.Store, "cache/", time);
+        StoreDistributedCache cache = new(host.Store, "cache/", time);
         DistributedCacheEntryOptions anHour = new() { AbsoluteExpirationRelativeToNow = TimeSpan.FromHours(1) };
         for (int i = 0; i < 10; i++)
             await cache.SetAsync($"{i}", Value, anHour);
@@ -84,7 +84,7 @@ public sealed class CacheTests
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
-        StoreCache cache = new(host.Store, "cache/", TimeProvider.System);
+        StoreDistributedCache cache = new(host.Store, "cache/", TimeProvider.System);
 
         await cache.SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMilliseconds(1) });
 
@@ -97,7 +97,7 @@ public sealed class CacheTests
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
-        StoreCache cache = new(host.Store, "cache/", TimeProvider.System);
+        StoreDistributedCache cache = new(host.Store, "cache/", TimeProvider.System);
         DistributedCacheEntryOptions session = new() { SlidingExpiration = TimeSpan.FromHours(1) };
         await cache.SetAsync("k", Value, session);
         long lease = Assert.Single(await host.Store.Leases.ListAsync());
@@ -118,7 +118,7 @@ public sealed class CacheTests
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
         ShiftedTime time = new();
-        StoreCache cache = new(host.Store, "cache/", time);
+        StoreDistributedCache cache = new(host.Store, "cache/", time);
 
         await cache.SetAsync("both", Value, new DistributedCacheEntryOptions
         {
@@ -165,7 +165,7 @@ public sealed class CacheTests
         ShiftedTime time = new();
         await using (TestHost before = await TestHost.StartAsync(folder))
         {
-            StoreCache cache = new(before.Store, "cache/", time);
+            StoreDistributedCache cache = new(before.Store, "cache/", time);
             await cache.SetAsync("short", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(3) });
             await cache.SetAsync("long", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(9) });
         }
@@ -173,8 +173,8 @@ public sealed class CacheTests
         time.Shift = TimeSpan.FromHours(8);
         await using TestHost after = await TestHost.StartAsync(folder);
 
-        Assert.Null(await new StoreCache(after.Store, "cache/", time).GetAsync("short"));
-        Assert.Equal(Value, await new StoreCache(after.Store, "cache/", time).GetAsync("long"));
+        Assert.Null(await new StoreDistributedCache(after.Store, "cache/", time).GetAsync("short"));
+        Assert.Equal(Value, await new StoreDistributedCache(after.Store, "cache/", time).GetAsync("long"));
     }
 
     [Fact]
@@ -182,7 +182,7 @@ public sealed class CacheTests
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
         ShiftedTime time = new();
-        StoreCache cache = new(store, "cache/", time);
+        StoreDistributedCache cache = new(store, "cache/", time);
         await cache.SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(100) });
 
         foreach (int minutes in Enumerable.Repeat(1, 100).Concat([99, 5, 99, 99]))
@@ -201,7 +201,7 @@ public sealed class CacheTests
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
         (ShiftedTime time, Interposed slow) = (new(), new(store));
-        StoreCache cache = new(slow, "cache/", time);
+        StoreDistributedCache cache = new(slow, "cache/", time);
         await cache.SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(1) });
         time.Shift = TimeSpan.FromMinutes(30);
         slow.Before = call => call == "Transact" ? store.DeleteAsync("cache/k").AsTask() : Task.CompletedTask;
@@ -220,7 +220,7 @@ public sealed class CacheTests
         long lease = (await store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
         await store.PutAsync("cache/k", released, new PutOptions { Lease = lease });
 
-        Assert.Equal(Value, await new StoreCache(store, "cache/", TimeProvider.System).GetAsync("k"));
+        Assert.Equal(Value, await new StoreDistributedCache(store, "cache/", TimeProvider.System).GetAsync("k"));
 
         KeyValue stamped = (await store.GetAsync("cache/k"))!;
         Assert.Equal(lease, stamped.Lease);

@@ -70,7 +70,7 @@ public sealed class CommandOptionTests
 
         ServerSettings settings = new(SettingsReader.Read(["--data-dir=data", "--backup-folder=data/backups"], variables));
 
-        Assert.Equal(("RAFTKV_DATA_DIR", "data/backups"), (Assert.Single(settings.WithoutEffect).Name, settings.BackupFolderInDataDirectory));
+        Assert.Equal(("RAFTKV_DATA_DIR", "data/backups"), (Assert.Single(settings.IgnoredSettings).Name, settings.BackupFolderInDataDirectory));
     }
 
     // With these variables a command that does run fails with exit code 1, before it connects.

@@ -34,7 +34,7 @@ public sealed class OptionsTests
     {
         using TemporaryFolder root = new();
         Directory.CreateDirectory(Path.Combine(root.Path, "~", "data"));
-        IReadOnlyList<string> Mistakes(RaftKvOptions options) => new StoreSetup(options, root.Path, "host").FindErrors();
+        IReadOnlyList<string> Mistakes(RaftKvOptions options) => new StoreOptionsConverter(options, root.Path, "host").FindErrors();
 
         Assert.Empty(Mistakes(new() { DataDirectory = "~/data" }));
         Assert.Single(Mistakes(new() { DataDirectory = "~/other" }));
@@ -56,7 +56,7 @@ public sealed class OptionsTests
     public void Every_configured_option_reaches_the_store_and_the_node()
     {
         PropertyInfo[] options =
-            [.. Shared(typeof(RaftKvOptions), typeof(KeyValueStoreOptions)).Where(one => OptionsReader.Names.Contains(one.Name))];
+            [.. Shared(typeof(RaftKvOptions), typeof(KeyValueStoreOptions)).Where(one => OptionsReader.OptionNames.Contains(one.Name))];
         Assert.InRange(options.Length, 30, int.MaxValue);
         Assert.All(options, option =>
         {
@@ -189,13 +189,13 @@ public sealed class OptionsTests
             Setup(pairs).FindErrors());
     }
 
-    private static StoreSetup Setup(Dictionary<string, string?> settings, string hostName = "elsewhere")
+    private static StoreOptionsConverter Setup(Dictionary<string, string?> settings, string hostName = "elsewhere")
     {
         IConfiguration configuration = new ConfigurationBuilder()
             .AddInMemoryCollection(settings.Select(pair => KeyValuePair.Create("RaftKv:" + pair.Key, pair.Value))).Build();
         RaftKvOptions options = new();
         OptionsReader.Read(configuration.GetSection("RaftKv"), options, static _ => false, configuration);
-        return new StoreSetup(options, Path.GetFullPath("/app"), hostName);
+        return new StoreOptionsConverter(options, Path.GetFullPath("/app"), hostName);
     }
 
     private static IEnumerable<PropertyInfo> Shared(Type upper, Type lower) => Names(upper).Select(name => upper.GetProperty(name)!)

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Tests;
 public sealed class OptionsTests
 {
     [Fact]
-    public void Options_with_only_a_data_directory_are_valid() => OptionsCheck.Require(new RaftNodeOptions { DataDirectory = "data" });
+    public void Options_with_only_a_data_directory_are_valid() => NodeOptionsValidator.ThrowIfInvalid(new RaftNodeOptions { DataDirectory = "data" });
 
     [Theory]
     [InlineData("NodeId is 0, but a member ID must be 1 or more.")]
@@ -40,7 +40,7 @@ public sealed class OptionsTests
             LeaseReads = true,
             CatchUpBytesPerSecond = -1,
         };
-        RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(wrong));
+        RaftKvException thrown = Assert.Throws<RaftKvException>(() => NodeOptionsValidator.ThrowIfInvalid(wrong));
         Assert.Equal(RaftKvError.InvalidOptions, thrown.Error);
         Assert.Equal(WriteOutcome.NotApplied, thrown.Outcome);
         Assert.Contains(sentence, thrown.Message, StringComparison.Ordinal);
@@ -57,7 +57,7 @@ public sealed class OptionsTests
             MemoryBytesMax = 48 * 1024 * 1024 - 1,
             Members = Enumerable.Range(1, 5).ToDictionary(id => new NodeId(id), EndPoint (id) => new IPEndPoint(IPAddress.Loopback, id)),
         };
-        RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
+        RaftKvException thrown = Assert.Throws<RaftKvException>(() => NodeOptionsValidator.ThrowIfInvalid(options));
         Assert.Equal(
             "MemoryBytesMax is 50331647, but must be at least 50331648 for payloads of 1048576 bytes and 4 other members.", thrown.Message);
     }
@@ -72,7 +72,7 @@ public sealed class OptionsTests
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
             Members = new Dictionary<NodeId, EndPoint> { [new NodeId(1)] = new IPEndPoint(IPAddress.Loopback, 1) },
         };
-        RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
+        RaftKvException thrown = Assert.Throws<RaftKvException>(() => NodeOptionsValidator.ThrowIfInvalid(options));
         Assert.Equal("Members does not contain this node's own ID, 3.", thrown.Message);
     }
 
@@ -85,7 +85,7 @@ public sealed class OptionsTests
             JoinsExisting = true,
             Members = new Dictionary<NodeId, EndPoint> { [new NodeId(1)] = new IPEndPoint(IPAddress.Loopback, 1) },
         };
-        RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
+        RaftKvException thrown = Assert.Throws<RaftKvException>(() => NodeOptionsValidator.ThrowIfInvalid(options));
         Assert.Contains("Members and JoinsExisting are both set", thrown.Message, StringComparison.Ordinal);
         Assert.Contains("needs Listen or ListenSocket", thrown.Message, StringComparison.Ordinal);
     }
@@ -98,7 +98,7 @@ public sealed class OptionsTests
             DataDirectory = "data",
             Members = Enumerable.Range(1, 2).ToDictionary(id => new NodeId(id), EndPoint (id) => new IPEndPoint(IPAddress.Loopback, id)),
         };
-        RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
+        RaftKvException thrown = Assert.Throws<RaftKvException>(() => NodeOptionsValidator.ThrowIfInvalid(options));
         Assert.Equal("A node with other members needs Listen or ListenSocket, so that they can reach it.", thrown.Message);
     }
 
@@ -111,7 +111,7 @@ public sealed class OptionsTests
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
             Members = Enumerable.Range(1, 3).ToDictionary(id => new NodeId(id), EndPoint (id) => new DnsEndPoint("db.example", 7000 + id / 2)),
         };
-        RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
+        RaftKvException thrown = Assert.Throws<RaftKvException>(() => NodeOptionsValidator.ThrowIfInvalid(options));
         Assert.Equal($"Members 2 and 3 have the same address, {options.Members[new NodeId(2)]}, but each needs its own.", thrown.Message);
     }
 }

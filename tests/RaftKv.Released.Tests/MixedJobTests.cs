@@ -24,7 +24,7 @@ public sealed class MixedJobTests
         Func<Task> stopOld = await starting;
         try
         {
-            await OperateAsync(store, new JobOperations(store, TimeProvider.System));
+            await OperateAsync(store, new JobAdministrator(store, TimeProvider.System));
 
             IReadOnlyList<KeyValue> runs = await ListRunsAsync(store);
             long[] scheduled = [.. runs.Select(DueTicks).Where(static ticks => ticks % TimeSpan.TicksPerSecond == 0)];
@@ -37,24 +37,24 @@ public sealed class MixedJobTests
         }
     }
 
-    private static async Task OperateAsync(KeyValueStore store, JobOperations jobs)
+    private static async Task OperateAsync(KeyValueStore store, JobAdministrator jobs)
     {
         await UntilAsync(static job => job.LastRun is not null, "the old replica runs the job");
-        Assert.Equal(JobChangeOutcome.Refused, (await jobs.RemoveAsync(Name, default)).Outcome);
+        Assert.Equal(JobOperationOutcome.Refused, (await jobs.RemoveAsync(Name, default)).Outcome);
         Assert.Contains("would ignore", (await jobs.RunNowAsync(Name, default)).Message, StringComparison.Ordinal);
         using IHost current = await JobReplica.StartAsync(store, "new");
         await UntilAsync(static job => job is { Replicas: 2, OldReplicas: 1 }, "both have registered");
-        Assert.Contains("will ignore the pause", (await jobs.PauseAsync(Name, default)).Notice, StringComparison.Ordinal);
+        Assert.Contains("will ignore the pause", (await jobs.PauseAsync(Name, default)).Warning, StringComparison.Ordinal);
 
         await store.PutAsync(JobReplica.Hang, "");
         string hung = "";
         await Until.True(async () => (hung = (await store.GetAsync(JobReplica.Hang))!.ValueText).Length > 0, "the old replica hangs");
-        Assert.Contains("old replica", (await jobs.CancelRunAsync(Name, null, default)).Notice, StringComparison.Ordinal);
+        Assert.Contains("old replica", (await jobs.CancelRunAsync(Name, null, default)).Warning, StringComparison.Ordinal);
         await UntilAsync(static job => job is { Replicas: 2, Run: null }, "the canceled run has returned");
         Assert.Null(await store.GetAsync(hung));
 
         await jobs.ResumeAsync(Name, default);
-        await Until.True(async () => (await jobs.RunNowAsync(Name, default)).Outcome == JobChangeOutcome.Done, "a run is requested");
+        await Until.True(async () => (await jobs.RunNowAsync(Name, default)).Outcome == JobOperationOutcome.Done, "a run is requested");
         await UntilAsync(static job => !job.IsRunRequested, "the extra run is completed");
         Assert.Equal("new", (await store.GetAsync(hung))?.ValueText);
 

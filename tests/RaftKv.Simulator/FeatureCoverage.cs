@@ -12,8 +12,8 @@ internal sealed class FeatureCoverage
 {
     private const long WindowMicros = 2_000_000;
 
-    private static readonly int FeatureCount = Enum.GetValues<Feature>().Length;
-    private static readonly string[] Names = [.. Enum.GetNames<Feature>(), .. Enum.GetNames<FaultClasses>().Skip(1)];
+    private static readonly int FeatureCount = Enum.GetValues<ExercisedFeature>().Length;
+    private static readonly string[] Names = [.. Enum.GetNames<ExercisedFeature>(), .. Enum.GetNames<FaultClasses>().Skip(1)];
 
     private readonly Dictionary<(int Row, int Column), int> _runs = [];
     private readonly HashSet<(int Row, int Column)> _current = [];
@@ -25,7 +25,7 @@ internal sealed class FeatureCoverage
         Array.Clear(_lastMicros);
     }
 
-    public void Add(Feature feature, long nowMicros) => Add((int)feature, nowMicros);
+    public void Add(ExercisedFeature feature, long nowMicros) => Add((int)feature, nowMicros);
 
     public void Add(FaultClasses faults, long nowMicros)
     {

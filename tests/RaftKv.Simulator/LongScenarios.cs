@@ -59,14 +59,15 @@ internal sealed class LongScenarios
         double faultShare = _random.Chance(0.35) ? 0.15 : 0;
         int build = _random.Chance(0.9) ? SimulatedBuilds.Last : SimulatedBuilds.Last - 1;
         KeyValueWorkload workload = new();
-        Scenario generated = workload.Extend(ScenarioGenerator.Draw(seed, workload, new SwarmOptions
+        Scenario generated = workload.ExtendScenario(ScenarioGenerator.Generate(seed, workload, new SwarmOptions
         {
             Members = _memberCount,
             RunMicros = OrdinaryMicros,
             ActionsPerSecond = _random.Chance(0.5) ? 0.1 : 5,
             Build = build,
             AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
-            FaultsPerSecond = ScenarioGenerator.Faults.Where(fault => fault == "rollout" ? build < SimulatedBuilds.Last : _random.Chance(faultShare))
+            FaultsPerSecond = ScenarioGenerator.FaultNames.Where(
+                fault => fault == "rollout" ? build < SimulatedBuilds.Last : _random.Chance(faultShare))
                 .ToDictionary(static fault => fault, static _ => 0.4),
         }));
         // The first letter of a client's name is its workload: backups, expiring keys or outcomes.

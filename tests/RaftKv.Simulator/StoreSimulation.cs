@@ -33,7 +33,7 @@ public static class StoreSimulation
     public static Simulation Runner { get; } = new(static () => CreateWorkload(coverage: null)) { Generator = Draw };
 
     /// <summary>Returns a seed's scenario with only the key-value workload, which is the cheapest way to test the layers below.</summary>
-    public static Scenario DrawKeyValue(ulong seed) => ScenarioGenerator.Draw(seed, new KeyValueWorkload());
+    public static Scenario DrawKeyValue(ulong seed) => ScenarioGenerator.Generate(seed, new KeyValueWorkload());
 
     /// <summary>Returns the scenario of a seed.</summary>
     public static Scenario Draw(ulong seed)
@@ -48,7 +48,7 @@ public static class StoreSimulation
         if (!isLong && scenario.Build == SimulatedBuilds.First)
             return scenario;
         bool isForQuota = !isLong && !random.Chance(ApplicationShare);
-        if (isForQuota && (scenario.DemandsProgress || !random.Chance(QuotaShare)))
+        if (isForQuota && (scenario.RequiresProgress || !random.Chance(QuotaShare)))
             return scenario;
         double share = !isForQuota && random.Chance(0.6) ? 0.25 : 0.6;
         List<ScenarioStep> steps = [];

@@ -64,7 +64,7 @@ public sealed class CommandMemoryTests : IDisposable
         for (int i = 0; i < writes.Length; i++)
         {
             Assert.Equal(OperationStatus.Done, ResultCodec.TryRead(writes[i].Result!.Value.Payload, out StoreResult response));
-            Assert.Equal(StoreStatus.Applied, response.Status);
+            Assert.Equal(StoreCommandStatus.Applied, response.Status);
             written.Add(response.Revision, first + i);
         }
     }

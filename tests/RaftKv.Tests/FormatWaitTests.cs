@@ -21,7 +21,8 @@ public sealed class FormatWaitTests
                 Seed = 1,
                 Members = 1,
                 Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
-                OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, StateLedger.StoreOptions, wakesWatchesInline: true),
+                OpenMachine = static (_, directory) =>
+                    new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
             });
             SimulatedNode node = cluster.Nodes[0];
             cluster.RunUntil(() => node.IsWorking);

@@ -100,7 +100,7 @@ public sealed class KeyValueStateMachineTests
         machine.Apply(commands, responses);
 
         for (int i = 0; i < commands.Length; i++)
-            Assert.Equal(StoreStatus.Malformed, responses[i].Status);
+            Assert.Equal(StoreCommandStatus.Malformed, responses[i].Status);
         Assert.Equal(1, machine.Store.Revision);
         Assert.Equal(new LogIndex(commands.Length), machine.Applied.Index);
     }
@@ -118,8 +118,8 @@ public sealed class KeyValueStateMachineTests
             new OperationCommand(Operation.Nested(Transaction.When().Then(Operation.Put("k", "v")).Else(Operation.Put(key, key)))),
         ], ref index);
 
-        Assert.Equal(StoreStatus.Malformed, responses[0].Status);
-        Assert.Equal(StoreStatus.Malformed, responses[1].Status);
+        Assert.Equal(StoreCommandStatus.Malformed, responses[0].Status);
+        Assert.Equal(StoreCommandStatus.Malformed, responses[1].Status);
         Assert.Equal(1, machine.Store.Revision);
     }
 
@@ -188,7 +188,7 @@ public sealed class KeyValueStateMachineTests
         Assert.Equal((Keys - 2, Keys + 2), (deleted.Deleted, deleted.Revision));
         Assert.Equal(Keys + 2, machine.Store.Revision);
         using MvccReadTransaction snapshot = machine.Store.BeginRead();
-        Assert.Equal(2, snapshot.Range(Queries.Count(KeyRange.All, revision: 0)).Count);
+        Assert.Equal(2, snapshot.Range(MvccQueries.Count(KeyRange.All, revision: 0)).Count);
     }
 
     [Fact]
@@ -228,8 +228,8 @@ public sealed class KeyValueStateMachineTests
             long revision = random.Chance(0.5) ? 0 : oldest + random.Next(model.Revision - oldest + 1);
             int limit = random.Next(4);
             bool keysOnly = random.Chance(0.3);
-            RangeResult found = Queries.ToResult(snapshot.Range(
-                Queries.Range(keys, new RangeOptions { Revision = revision, Limit = limit, KeysOnly = keysOnly })), snapshot.Revision);
+            RangeResult found = MvccQueries.ToResult(snapshot.Range(
+                MvccQueries.Range(keys, new RangeOptions { Revision = revision, Limit = limit, KeysOnly = keysOnly })), snapshot.Revision);
             Assert.Equal(Text.Of(model.Range(keys, revision, limit, keysOnly)), Text.Of(found));
         }
     }

@@ -10,20 +10,21 @@ public sealed class AwaitTests
     private static readonly string[] MayUseThreadPool =
     [
         // These call the application's functions, JSON converters, event handlers or streams.
-        "OptimisticRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "RangeFollower", "LeaderEvents", "StoreSnapshotCopy",
+        "OptimisticTransactionRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "WatchedRangeCache", "LeaderChangedDispatcher",
+        "StoreSnapshotCopy",
         "KeyValueStore.BackupAsync",
 
         // These read the history for watches, which must not delay the apply thread.
         "RevisionSignal", "ChangeFeed", "WatchHub", "WatchSet",
 
         // These call a cloud SDK, which needs the thread pool anyway.
-        "BucketRequest", "BucketTarget", "RangeStream",
+        "BucketRequest", "BucketTarget", "RangeRequestStream",
     ];
 
     private static readonly string[] MayBlock =
     [
         // These implement synchronous interfaces: reads of backup files, requests on an operator's connection, and IDisposable.
-        "RangeStream", "TargetAttempt", "OperatorService", "BackupScheduler.Dispose",
+        "RangeRequestStream", "BackupReadAttempt", "OperatorRequestHandler", "BackupScheduler.Dispose",
     ];
 
     private static readonly MemberAccessExpressionSyntax[] Accesses =
@@ -48,7 +49,7 @@ public sealed class AwaitTests
     [InlineData("task.Wait(token)", true)]
     [InlineData("task.Result", true)]
     [InlineData("Task.WaitAny(tasks)", true)]
-    [InlineData("scheduler.Block(task)", true)]
+    [InlineData("scheduler.BlockUntilCompleted(task)", true)]
     [InlineData("task.IsCompletedSuccessfully ? task.Result : 0", false)]
     [InlineData("await _threads.Wait(task)", false)]
     public void The_check_recognizes_blocking_waits(string expression, bool isBlocking) =>
@@ -64,7 +65,7 @@ public sealed class AwaitTests
 
     private static bool IsBlocking(MemberAccessExpressionSyntax access) => access.Name.Identifier.Text switch
     {
-        "GetResult" or "WaitAll" or "WaitAny" or "Block" => access.Parent is InvocationExpressionSyntax,
+        "GetResult" or "WaitAll" or "WaitAny" or "BlockUntilCompleted" => access.Parent is InvocationExpressionSyntax,
         "Wait" => access.Parent is InvocationExpressionSyntax { Parent: not AwaitExpressionSyntax }
             && access.Expression.ToString() is not ("Monitor" or "_threads"),
         "Result" => access.Parent is not InvocationExpressionSyntax

@@ -9,8 +9,8 @@ public sealed class MutantCatalogTests
     public void Every_mutant_replacement_matches_exactly_one_location() => Offenders.None(new MutatedSource(Catalog.Read()).Errors);
 
     [Theory]
-    [InlineData("Voting.cs", "no such text", "0 times")]
-    [InlineData("Voting.cs", "protocol", "times, not once")]
+    [InlineData("VoteRequestHandler.cs", "no such text", "0 times")]
+    [InlineData("VoteRequestHandler.cs", "protocol", "times, not once")]
     [InlineData("Gone.cs", "protocol", "no such file")]
     public void A_replacement_without_a_match_is_reported_with_its_mutant_and_file(string file, string old, string reason)
     {

@@ -70,7 +70,8 @@ internal sealed partial class TypedCommands : IMeasurement
 
     private static Transfer TransferOf(int caller) => Transfers[caller % Transfers.Length];
 
-    private static byte[] Write(Transfer transfer) => System.Text.Json.JsonSerializer.SerializeToUtf8Bytes(transfer, BankJson.Default.Transfer);
+    private static byte[] Write(Transfer transfer) =>
+        System.Text.Json.JsonSerializer.SerializeToUtf8Bytes(transfer, BankJson.Default.Transfer);
 
     private static Action<byte[]> NewReplica()
     {

@@ -9,7 +9,7 @@ internal sealed class HttpPortConnectionProvider(string clusterId) : IConnection
     private readonly HttpDialer _dialer = new(clusterId);
 
     public async ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken) =>
-        new((await _dialer.DialAsync(address, accepted: null, cancellationToken).ConfigureAwait(false)).Stream);
+        new((await _dialer.DialAsync(address, onAccepted: null, cancellationToken).ConfigureAwait(false)).Stream);
 
     public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) =>
         throw new NotSupportedException("The tool does not accept connections.");

@@ -7,13 +7,13 @@ namespace RaftKv.Cli.Clusters;
 internal sealed record MemberStatusRow(string Address)
 {
     /// <summary>The cluster's entry for the member. Null if the address belongs to no member, or if no member responded.</summary>
-    public ListedMember? Info { get; init; }
+    public ListedMember? MembershipEntry { get; init; }
 
     /// <summary>Why the member did not respond, or null if it did. After a failure, the status properties below are empty.</summary>
     public RaftKvException? Failure { get; init; }
 
     /// <summary>The member's ID, formatted like <see cref="ListedMember.Name"/>. Empty if it is unknown.</summary>
-    public string Id { get => field ?? Info?.Name ?? ""; init; }
+    public string Id { get => field ?? MembershipEntry?.Name ?? ""; init; }
 
     /// <summary>The name or ID of the member's cluster.</summary>
     public string Cluster { get; init; } = "";
@@ -26,7 +26,7 @@ internal sealed record MemberStatusRow(string Address)
 
     public long Term { get; init; }
 
-    public long Applied { get; init; }
+    public long AppliedIndex { get; init; }
 
     public long Revision { get; init; }
 

@@ -11,40 +11,43 @@ internal static class LayoutMigration
     /// <summary>Completes or discards an interrupted takeover in the old layout. Fails if both layouts hold a store.</summary>
     public static void Prepare(string dataDirectory)
     {
-        string outer = Path.Combine(dataDirectory, DataLayout.StoreName);
-        string inner = DataLayout.InnerStore(dataDirectory);
-        if (DataLayout.OuterStore(dataDirectory) is not null && Directory.Exists(inner))
+        string legacyPath = Path.Combine(dataDirectory, DataDirectoryLayout.StoreFolderName);
+        string standardPath = DataDirectoryLayout.StandardStorePath(dataDirectory);
+        if (DataDirectoryLayout.FindLegacyStorePath(dataDirectory) is not null && Directory.Exists(standardPath))
         {
             throw new IOException(
-                $"{outer} and {inner} both hold a member's data, probably because a copy turned a symbolic link into a folder. Move the unwanted one "
-                + $"out of {dataDirectory}. If you move {outer}, move {DataLayout.IdentityName} with it.");
+                $"{legacyPath} and {standardPath} both hold a member's data, probably because a copy turned a symbolic link into a folder. Move the "
+                + $"unwanted one out of {dataDirectory}. If you move {legacyPath}, move {DataDirectoryLayout.IdentityFileName} with it.");
         }
-        if (!Directory.Exists(outer + ".new"))
+        if (!Directory.Exists(legacyPath + ".new"))
             return;
-        if (DataLayout.OuterIdentity(dataDirectory) is not null && !Directory.Exists(DataLayout.Store(dataDirectory)))
-            PrivateFiles.Move(outer + ".new", outer);
+        if (DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory) is not null && !Directory.Exists(DataDirectoryLayout.StorePath(dataDirectory)))
+            OwnerOnlyFiles.Move(legacyPath + ".new", legacyPath);
         else
-            BusyFiles.DeleteDirectory(outer + ".new");
+            RetryingFileOperations.DeleteDirectory(legacyPath + ".new");
     }
 
     /// <summary>Migrates the directory if it has the old layout.</summary>
     /// <returns>Why the store could not be moved, or null if it is inside <c>member</c>.</returns>
     public static string? Run(string dataDirectory)
     {
-        (string? store, string? identity) = (DataLayout.OuterStore(dataDirectory), DataLayout.OuterIdentity(dataDirectory));
+        (string? store, string? identity) =
+            (DataDirectoryLayout.FindLegacyStorePath(dataDirectory), DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory));
         if (store is null && identity is null)
             return null;
-        RequireStopped(DataLayout.Store(dataDirectory));
+        RequireStopped(DataDirectoryLayout.StorePath(dataDirectory));
         if (identity is not null)
         {
-            PrivateFiles.CreateDirectory(DataLayout.Store(dataDirectory));
-            PrivateFiles.Write(Path.Combine(DataLayout.Store(dataDirectory), DataLayout.IdentityName), File.ReadAllBytes(identity));
+            OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.StorePath(dataDirectory));
+            OwnerOnlyFiles.Write(
+                Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), DataDirectoryLayout.IdentityFileName), File.ReadAllBytes(identity));
         }
-        string? moveError = store is null ? null : Move(store, dataDirectory);
+        string? moveError = store is null ? null : TryMoveStore(store, dataDirectory);
         if (moveError is null)
-            Link(Path.Combine(dataDirectory, DataLayout.StoreName), DataLayout.StoreLink);
-        Link(Path.Combine(dataDirectory, DataLayout.IdentityName), Path.Combine(DataLayout.StoreName, DataLayout.IdentityName));
-        PrivateFiles.FlushDirectory(dataDirectory);
+            ReplaceWithLink(Path.Combine(dataDirectory, DataDirectoryLayout.StoreFolderName), DataDirectoryLayout.StoreLinkTarget);
+        ReplaceWithLink(Path.Combine(dataDirectory, DataDirectoryLayout.IdentityFileName), Path.Combine(
+            DataDirectoryLayout.StoreFolderName, DataDirectoryLayout.IdentityFileName));
+        OwnerOnlyFiles.FlushDirectory(dataDirectory);
         return moveError;
     }
 
@@ -63,14 +66,14 @@ internal static class LayoutMigration
         }
     }
 
-    private static string? Move(string store, string dataDirectory)
+    private static string? TryMoveStore(string store, string dataDirectory)
     {
         if (new DirectoryInfo(store).LinkTarget is { } target && !Path.IsPathRooted(target))
             return $"{store} is a relative link";
-        PrivateFiles.CreateDirectory(DataLayout.Member(dataDirectory));
+        OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberPath(dataDirectory));
         try
         {
-            PrivateFiles.Move(store, DataLayout.InnerStore(dataDirectory));
+            OwnerOnlyFiles.Move(store, DataDirectoryLayout.StandardStorePath(dataDirectory));
             return null;
         }
         catch (IOException e) when (Directory.Exists(store))
@@ -80,22 +83,22 @@ internal static class LayoutMigration
     }
 
     // Replaces the path with a link. If the system has no links, a rollback to an older server needs manual steps.
-    private static void Link(string path, string target)
+    private static void ReplaceWithLink(string path, string target)
     {
         if (new FileInfo(path).LinkTarget == target)
             return;
-        BusyFiles.Delete(path + ".link");
+        RetryingFileOperations.Delete(path + ".link");
         try
         {
             // Replace a file atomically, so that an older server never finds a store without its identity.
             if (File.Exists(path))
-                BusyFiles.Move(File.CreateSymbolicLink(path + ".link", target).FullName, path, overwrite: true);
+                RetryingFileOperations.Move(File.CreateSymbolicLink(path + ".link", target).FullName, path, overwrite: true);
             else
                 Directory.CreateSymbolicLink(path, target);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            BusyFiles.Delete(path);
+            RetryingFileOperations.Delete(path);
         }
     }
 }

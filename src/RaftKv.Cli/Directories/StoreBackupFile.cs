@@ -7,8 +7,8 @@ namespace RaftKv.Cli.Directories;
 
 /// <summary>Presents a store's backup, which is a dump or a copy of the store's file, as a read-only directory with that file.</summary>
 /// <param name="path">The backup.</param>
-/// <param name="unwrapped">The file to read instead, if the backup has an <see cref="UnwrappedFile"/>.</param>
-internal sealed class StoreBackupFile(string path, string? unwrapped = null) : IStorageDirectory
+/// <param name="extractedPath">The file to read instead, if the backup has an <see cref="ExtractedBackupFile"/>.</param>
+internal sealed class StoreBackupFile(string path, string? extractedPath = null) : IStorageDirectory
 {
     // The offsets of the two meta pages. A backup may contain only one of them.
     private static readonly int[] MetaPageOffsets = [0, 4096];
@@ -30,7 +30,7 @@ internal sealed class StoreBackupFile(string path, string? unwrapped = null) : I
 
     public bool Exists(string name) => name == MvccStore.FileName;
 
-    public IStorageFile Open(string name) => new ReadOnlyFile(path, File.OpenHandle(unwrapped ?? path));
+    public IStorageFile Open(string name) => new ReadOnlyFile(path, File.OpenHandle(extractedPath ?? path));
 
     public IStorageFile Create(string name) => throw ReadOnlyError(path);
 

@@ -12,20 +12,27 @@ internal static class BenchCommand
 {
     private const string Prefix = "raftkv-bench/";
 
-    public static Command Create(ToolOutput output, ServerOptions server)
+    public static Command Create(ToolOutput output, ServerConnectionOptions server)
     {
         Argument<string> kind = new("kind") { Description = "put or get" };
         kind.AcceptOnlyFromAmong("put", "get");
         Option<int> clients = new("--clients") { Description = "the number of concurrent requests", DefaultValueFactory = _ => 100 };
         Option<int> total = new("--total") { Description = "the total number of requests", DefaultValueFactory = _ => 10_000 };
-        Option<int> bytes = new("--val-size") { Description = "the value size, in bytes", DefaultValueFactory = _ => 256 };
+        Option<int> valueSizeOption = new("--val-size") { Description = "the value size, in bytes", DefaultValueFactory = _ => 256 };
         Option<string> format = ToolOutput.FormatOption();
-        Command command = new("bench", $"benchmark a running cluster; puts use keys under {Prefix}") { kind, clients, total, bytes, format };
+        Command command = new("bench", $"benchmark a running cluster; puts use keys under {Prefix}")
+        {
+            kind,
+            clients,
+            total,
+            valueSizeOption,
+            format,
+        };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             IReadOnlyList<EtcdConnection> members = server.Connect(parsed);
-            byte[] value = new byte[Math.Max(0, parsed.GetValue(bytes))];
+            byte[] value = new byte[Math.Max(0, parsed.GetValue(valueSizeOption))];
             bool isPut = parsed.GetValue(kind) == "put";
             int count = Math.Max(1, parsed.GetValue(total));
             TimeSpan[] latencies = new TimeSpan[count];
@@ -38,7 +45,7 @@ internal static class BenchCommand
                     long startedAt = TimeProvider.System.GetTimestamp();
                     await (isPut ? member.PutAsync(key, value, cancellationToken) : member.ReadAsync(key, cancellationToken)).ConfigureAwait(false);
                     latencies[index] = TimeProvider.System.GetElapsedTime(startedAt);
-                    output.Progress("requests", index + 1, count);
+                    output.ShowProgress("requests", index + 1, count);
                 }
             }
             long start = TimeProvider.System.GetTimestamp();

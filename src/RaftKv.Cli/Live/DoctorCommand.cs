@@ -4,7 +4,7 @@ using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Tools;
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Work;
-using static RaftKv.Diagnostics.FindingText;
+using static RaftKv.Diagnostics.FindingFormatter;
 
 namespace RaftKv.Cli.Live;
 
@@ -15,31 +15,32 @@ internal static class DoctorCommand
     private const int WarningExitCode = 3;
     private const int CriticalExitCode = 4;
 
-    public static Command Create(ToolOutput output, ClusterOptions options)
+    public static Command Create(ToolOutput output, ClusterConnectionOptions options)
     {
         Option<bool> skipsHashes = new("--skip-hashes") { Description = "skip the hash comparison, which reads each member's whole store" };
         Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical") { skipsHashes };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed) =
-                await new ClusterExamination(cluster, output).RunAsync(!parsed.GetValue(skipsHashes), cancellationToken).ConfigureAwait(false);
-            (IReadOnlyList<Finding> workFindings, string? workError) = await ExamineWorkAsync(cluster, facts, cancellationToken)
+            (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes) =
+                await new ClusterDiagnosticsRunner(cluster, output).RunAsync(!parsed.GetValue(skipsHashes), cancellationToken).ConfigureAwait(false);
+            (IReadOnlyList<Finding> workFindings, string? workError) = await CheckJobsAndQueuesAsync(cluster, facts, cancellationToken)
                 .ConfigureAwait(false);
             findings = [.. findings, .. workFindings];
-            output.Report(format, Describe(facts, findings, hashed, workError), Lines(facts, findings, hashed, workError));
+            output.Report(format, Describe(facts, findings, factsWithHashes, workError), FormatReport(facts, findings, factsWithHashes, workError));
             return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? CriticalExitCode : WarningExitCode;
         });
     }
 
     // A failure here must not hide the findings about the cluster, which often explain it.
-    private static async Task<(IReadOnlyList<Finding> Findings, string? Error)> ExamineWorkAsync(
-        IOperatedCluster cluster, ClusterFacts facts, CancellationToken cancellationToken)
+    private static async Task<(IReadOnlyList<Finding> Findings, string? Error)> CheckJobsAndQueuesAsync(
+        IClusterAdmin cluster, ClusterFacts facts, CancellationToken cancellationToken)
     {
         if (facts.FindHealth() is null)
             return ([], "The cluster has no leader.");
         try
         {
-            return ((await cluster.OperateWorkAsync(new(WorkOperations.Status), cancellationToken).ConfigureAwait(false)).Findings!, null);
+            return ((await cluster.RunWorkOperationAsync(new(JobAndQueueOperations.Status), cancellationToken).ConfigureAwait(false))
+                .Findings!, null);
         }
         catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
         {
@@ -47,30 +48,30 @@ internal static class DoctorCommand
         }
     }
 
-    private static JsonObject Describe(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed, string? workError) => new()
+    private static JsonObject Describe(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes, string? workError) => new()
     {
         ["cluster"] = facts.Cluster,
         ["healthy"] = findings.Count == 0,
         ["failuresTolerated"] = facts.FindHealth()?.FailuresTolerated,
         ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
-        ["notExamined"] = List(NotExamined(facts)),
+        ["notExamined"] = ToJsonArray(UnreachableMembers(facts)),
         ["workNotExamined"] = workError,
-        ["hashed"] = List(HashedMembers(hashed)),
+        ["hashed"] = ToJsonArray(HashedMembers(factsWithHashes)),
         ["notCompared"] = new JsonArray(
-            [.. NotCompared(hashed, facts).Select(entry => new JsonObject { ["member"] = entry.Member, ["reason"] = entry.Reason })]),
+            [.. UncomparedMembers(factsWithHashes, facts).Select(entry => new JsonObject { ["member"] = entry.Member, ["reason"] = entry.Reason })]),
         ["zones"] = new JsonArray(
         [
             .. facts.Members.Select(member =>
                 new JsonObject { ["member"] = member.Name, ["zone"] = facts.FactsOf(member.Id)?.Zone, ["votes"] = member.Votes }),
         ]),
-        ["objects"] = new JsonArray([.. ObjectCommands.Rows(facts)]),
+        ["objects"] = new JsonArray([.. ReplicatedObjectCommands.ReplicaRows(facts)]),
         ["findings"] = new JsonArray(
         [
             .. findings.Select(finding => new JsonObject
             {
                 ["check"] = finding.Check,
                 ["severity"] = finding.Severity,
-                ["members"] = List(finding.Members),
+                ["members"] = ToJsonArray(finding.Members),
                 ["subject"] = finding.Subject,
                 ["text"] = finding.Text,
                 ["nextStep"] = finding.NextStep,
@@ -79,24 +80,25 @@ internal static class DoctorCommand
     };
 
     // Also reports what was not examined, so that "No findings" is not misread as a complete check.
-    private static IEnumerable<string> Lines(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed, string? workError)
+    private static IEnumerable<string> FormatReport(
+        ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes, string? workError)
     {
-        string tolerance = facts.FindHealth() is { } health ? $" and tolerates {Count(health.FailuresTolerated, "failure")}" : "";
-        yield return $"Cluster {facts.Cluster} has {Count(facts.Members.Count, "member")}{tolerance}.";
-        if (NotExamined(facts) is { Length: > 0 } unreachable)
-            yield return $"Not examined (no response): {Members(unreachable)}.";
-        yield return HashedMembers(hashed) is { Length: > 0 } names
-            ? $"Hashed: {Members(names)}."
+        string tolerance = facts.FindHealth() is { } health ? $" and tolerates {FormatCount(health.FailuresTolerated, "failure")}" : "";
+        yield return $"Cluster {facts.Cluster} has {FormatCount(facts.Members.Count, "member")}{tolerance}.";
+        if (UnreachableMembers(facts) is { Length: > 0 } unreachable)
+            yield return $"Not examined (no response): {FormatMembers(unreachable)}.";
+        yield return HashedMembers(factsWithHashes) is { Length: > 0 } names
+            ? $"Hashed: {FormatMembers(names)}."
             : "No hashes: they were skipped, or none was ready in time.";
-        foreach ((string member, string reason) in NotCompared(hashed, facts))
+        foreach ((string member, string reason) in UncomparedMembers(factsWithHashes, facts))
             yield return $"Member {member} was not compared: {reason}.";
         yield return facts.FindBackup() switch
         {
             null => "No backups are set up.",
-            { AgeSeconds: { } age } => $"The last good backup is {Duration(TimeSpan.FromSeconds(age))} old.",
+            { AgeSeconds: { } age } => $"The last good backup is {FormatDuration(TimeSpan.FromSeconds(age))} old.",
             _ => "There is no backup yet.",
         };
-        foreach (string line in ZoneChecks.Summarize(facts).Concat(ObjectChecks.Summarize(facts)))
+        foreach (string line in ZoneChecks.Summarize(facts).Concat(ReplicatedObjectChecks.Summarize(facts)))
             yield return line;
         if (workError is not null)
             yield return $"Jobs and queues were not examined. {workError}";
@@ -109,11 +111,11 @@ internal static class DoctorCommand
     private static string[] HashedMembers(ClusterFacts? facts) =>
         facts is null ? [] : [.. facts.Answers.Where(response => response.Hash is not null).Select(response => facts.NameOf(response.Id))];
 
-    private static IEnumerable<(string Member, string Reason)> NotCompared(ClusterFacts? hashed, ClusterFacts latest) =>
-        hashed is null ? [] : HashCoverage.NotCompared(hashed, latest);
+    private static IEnumerable<(string Member, string Reason)> UncomparedMembers(ClusterFacts? factsWithHashes, ClusterFacts latest) =>
+        factsWithHashes is null ? [] : HashCheckCoverage.ListUncomparedMembers(factsWithHashes, latest);
 
-    private static string[] NotExamined(ClusterFacts facts) =>
+    private static string[] UnreachableMembers(ClusterFacts facts) =>
         [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(member => member.Name)];
 
-    private static JsonArray List(IEnumerable<string> names) => new([.. names.Select(name => JsonValue.Create(name))]);
+    private static JsonArray ToJsonArray(IEnumerable<string> names) => new([.. names.Select(name => JsonValue.Create(name))]);
 }

@@ -15,14 +15,14 @@ internal static class EraseCommand
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
-    public static Command Create(ToolOutput output, ClusterOptions options)
+    public static Command Create(ToolOutput output, ClusterConnectionOptions options)
     {
         Option<bool> confirmed = ToolOutput.YesOption();
         Option<bool> statusOnly = new("--status") { Description = "show the progress of the last erasure, and start none" };
         Option<int> wait = new("--wait")
         {
             Description = "how many seconds to wait for the members, which continue afterward",
-            DefaultValueFactory = static _ => (int)Erasure.StoreErasure.DefaultTimeout.TotalSeconds,
+            DefaultValueFactory = static _ => (int)Erasure.ErasureService.DefaultTimeout.TotalSeconds,
         };
         Option<bool> force = new("--force") { Description = "do not wait for the backups; unsaved revisions can then never be restored" };
         Option<string> dismiss = new("--dismiss")
@@ -42,30 +42,30 @@ internal static class EraseCommand
             int seconds = parsed.GetValue(wait) is >= 0 and var value ? value : throw new IOException("--wait takes 0 or more seconds.");
             JsonObject status = await ((parsed.GetValue(statusOnly), parsed.GetValue(force), parsed.GetValue(dismiss)) switch
             {
-                (true, false, null) => ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)),
+                (true, false, null) => ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)),
                 (false, false, { } members) => DismissAsync(output, cluster, parsed.GetValue(confirmed), members, cancellationToken),
                 (false, var isForced, null) =>
                     EraseAsync(output, cluster, parsed.GetValue(confirmed), isForced, TimeSpan.FromSeconds(seconds), cancellationToken),
                 _ => throw new IOException("Give only one of --status, --force and --dismiss."),
             }).ConfigureAwait(false);
-            output.Report(format, status, (string)status[ErasureJson.Summary]!);
-            return (bool)status[ErasureJson.Complete]! ? 0 : 1;
+            output.Report(format, status, (string)status[ErasureStatusJsonWriter.SummaryProperty]!);
+            return (bool)status[ErasureStatusJsonWriter.CompleteProperty]! ? 0 : 1;
         });
     }
 
     private static async Task<JsonObject> EraseAsync(
-        ToolOutput output, IOperatedCluster cluster, bool confirmed, bool isForced, TimeSpan timeout, CancellationToken cancellationToken)
+        ToolOutput output, IClusterAdmin cluster, bool confirmed, bool isForced, TimeSpan timeout, CancellationToken cancellationToken)
     {
         output.Confirm(confirmed, isForced ? $"{Warning} Revisions that are not backed up yet can never be restored." : Warning);
-        JsonObject status = await ReadAsync(cluster.EraseAsync(isForced, cancellationToken)).ConfigureAwait(false);
+        JsonObject status = await ParseStatusAsync(cluster.EraseAsync(isForced, cancellationToken)).ConfigureAwait(false);
         TimeProvider time = TimeProvider.System;
-        for (long start = time.GetTimestamp(); (bool)status[ErasureJson.Running]! && time.GetElapsedTime(start) < timeout;)
+        for (long start = time.GetTimestamp(); (bool)status[ErasureStatusJsonWriter.RunningProperty]! && time.GetElapsedTime(start) < timeout;)
         {
-            output.ShowWaiting((string?)status[ErasureJson.Pending] ?? "the members are erasing their files");
+            output.ShowWaiting((string?)status[ErasureStatusJsonWriter.PendingProperty] ?? "the members are erasing their files");
             await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
             try
             {
-                status = await ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
+                status = await ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
             }
             catch (RaftKvException failure)
             {
@@ -76,20 +76,21 @@ internal static class EraseCommand
     }
 
     private static async Task<JsonObject> DismissAsync(
-        ToolOutput output, IOperatedCluster cluster, bool confirmed, string members, CancellationToken cancellationToken)
+        ToolOutput output, IClusterAdmin cluster, bool confirmed, string members, CancellationToken cancellationToken)
     {
-        JsonObject status = await ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
-        string[] listed = [.. status[ErasureJson.FormerMembers]?.AsArray().Select(static member => (string)member!["id"]!) ?? []];
-        string[] chosen = members == "all" ? listed : members.Split(',', StringSplitOptions.TrimEntries);
-        if (chosen.Except(listed).FirstOrDefault() is { } unknown)
+        JsonObject status = await ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
+        string[] formerMemberIds =
+            [.. status[ErasureStatusJsonWriter.FormerMembersProperty]?.AsArray().Select(static member => (string)member!["id"]!) ?? []];
+        string[] chosen = members == "all" ? formerMemberIds : members.Split(',', StringSplitOptions.TrimEntries);
+        if (chosen.Except(formerMemberIds).FirstOrDefault() is { } unknown)
             throw new IOException($"'{unknown}' is not the ID of a member that has left. Run raftkv erase --status to list them.");
         if (chosen.Length == 0)
             return status;
         output.Confirm(
             confirmed, $"Erasures will count as complete without these members, so destroy their files first: {string.Join(", ", chosen)}.");
         long[] ids = Array.ConvertAll(chosen, static id => long.Parse(id, CultureInfo.InvariantCulture));
-        return await ReadAsync(cluster.DismissAsync(ids, cancellationToken)).ConfigureAwait(false);
+        return await ParseStatusAsync(cluster.DismissFormerMembersAsync(ids, cancellationToken)).ConfigureAwait(false);
     }
 
-    private static async Task<JsonObject> ReadAsync(Task<string> json) => JsonNode.Parse(await json.ConfigureAwait(false))!.AsObject();
+    private static async Task<JsonObject> ParseStatusAsync(Task<string> json) => JsonNode.Parse(await json.ConfigureAwait(false))!.AsObject();
 }

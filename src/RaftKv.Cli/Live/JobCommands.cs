@@ -14,36 +14,36 @@ internal static class JobCommands
 {
     private static readonly string[] Columns = ["name", "status", "schedule", "replicas", "replica", "age", "lastRun", "nextRun", "error"];
 
-    private static readonly WorkCommand[] Changes =
+    private static readonly JobOrQueueCommand[] ControlCommands =
     [
-        new("pause", WorkOperations.JobPause, "start no further runs"),
-        new("resume", WorkOperations.JobResume, "end a pause"),
-        new("run", WorkOperations.JobRun, "request an extra run, or retry a failing run now"),
-        new("cancel", WorkOperations.JobCancel, "cancel the current run, which then starts again",
+        new("pause", JobAndQueueOperations.JobPause, "start no further runs"),
+        new("resume", JobAndQueueOperations.JobResume, "end a pause"),
+        new("run", JobAndQueueOperations.JobRun, "request an extra run, or retry a failing run now"),
+        new("cancel", JobAndQueueOperations.JobCancel, "cancel the current run, which then starts again",
             "The run starts again, so its effects outside the store may be repeated."),
-        new("remove", WorkOperations.JobRemove, "delete the state of a job that no replica registers",
+        new("remove", JobAndQueueOperations.JobRemove, "delete the state of a job that no replica registers",
             "The job's progress is deleted. If it is registered again, it does not make up for missed runs."),
     ];
 
-    public static Command Create(ToolOutput output, Func<ClusterOptions> options)
+    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> options)
     {
-        Command command = new("jobs", "list, pause, run and cancel scheduled jobs") { List(output, options()) };
-        foreach (WorkCommand change in Changes)
+        Command command = new("jobs", "list, pause, run and cancel scheduled jobs") { CreateListCommand(output, options()) };
+        foreach (JobOrQueueCommand change in ControlCommands)
             command.Add(change.Create(output, options()));
         return command;
     }
 
-    private static Command List(ToolOutput output, ClusterOptions options) => options.Bind(
+    private static Command CreateListCommand(ToolOutput output, ClusterConnectionOptions options) => options.Bind(
         new Command("list", "show every job, with the replica and the age of its current run"),
         async (cluster, _, format, cancellationToken) =>
         {
-            JobList list = (await cluster.OperateWorkAsync(new(WorkOperations.JobStatus), cancellationToken).ConfigureAwait(false)).Jobs!;
+            JobList list = (await cluster.RunWorkOperationAsync(new(JobAndQueueOperations.JobStatus), cancellationToken).ConfigureAwait(false)).Jobs!;
             if (format == "json" || list.Jobs.Count == 0)
             {
                 output.Report(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.JobList)!.AsObject(), "No job is registered.");
                 return;
             }
-            output.Table([.. list.Jobs.Select(Describe)], Columns);
+            output.WriteTable([.. list.Jobs.Select(Describe)], Columns);
             if (list.HasMore)
                 output.WriteLine("More jobs are not listed.");
         });
@@ -64,7 +64,7 @@ internal static class JobCommands
         ["schedule"] = job.Schedule,
         ["replicas"] = job.Replicas,
         ["replica"] = job.Run?.Replica,
-        ["age"] = job.Run?.Age is { } age ? FindingText.Duration(age) : null,
+        ["age"] = job.Run?.Age is { } age ? FindingFormatter.FormatDuration(age) : null,
         ["lastRun"] = $"{job.LastRun?.DueTime:u}",
         ["nextRun"] = $"{job.NextRun:u}",
         ["error"] = job.Problem ?? (job.Failures > 0 ? job.LastFailure?.Error : null),

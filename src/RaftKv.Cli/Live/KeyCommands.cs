@@ -17,69 +17,70 @@ internal static class KeyCommands
 
     public static IReadOnlyList<string> Names { get; } = ["get", "list", "put", "delete"];
 
-    public static Command Get(ToolOutput output, ClusterOptions options)
+    public static Command Get(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> isHex, Option<long> revision, Option<bool> allowStale) = (Key(), Hex(), Revision(), Serializable());
+        (Argument<string> key, Option<bool> isHex, Option<long> revision, Option<bool> allowStale) =
+            (KeyArgument(), HexOption(), RevisionOption(), SerializableOption());
         Option<string?> file = new("--file") { Description = "write the raw value to this file" };
         Command command = new("get", "read the value of a key; fails if the key does not exist") { key, file, revision, allowStale, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
-            RangeOptions read = new() { Revision = parsed.GetValue(revision), Serializable = parsed.GetValue(allowStale) };
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
+            RangeOptions readOptions = new() { Revision = parsed.GetValue(revision), Serializable = parsed.GetValue(allowStale) };
             KeyValue? found = null;
-            await cluster.ReadAsync(KeyRange.Single(name), read, pair => found = pair, cancellationToken).ConfigureAwait(false);
-            ReadOnlyMemory<byte> value = found?.Value ?? throw new IOException($"There is no key '{TerminalText.Escape(name)}'.");
+            await cluster.ReadAsync(KeyRange.Single(keyBytes), readOptions, pair => found = pair, cancellationToken).ConfigureAwait(false);
+            ReadOnlyMemory<byte> value = found?.Value ?? throw new IOException($"There is no key '{TerminalEscaper.Escape(keyBytes)}'.");
             if (parsed.GetValue(file) is { } path)
             {
                 await AtomicFile.WriteAsync(path, part => part.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
-                output.Report(format, KeyText.Describe(found, hasValue: false), $"Wrote {value.Length} bytes to {path}");
+                output.Report(format, KeyTextConverter.ToJson(found, hasValue: false), $"Wrote {value.Length} bytes to {path}");
             }
             else if (format == "json")
-                output.Write(format, KeyText.Describe(found, hasValue: true));
+                output.Write(format, KeyTextConverter.ToJson(found, hasValue: true));
             else if (output.IsTerminal)
-                output.WriteLine(TerminalText.Escape(value.Span, keepsLines: true));
+                output.WriteLine(TerminalEscaper.Escape(value.Span, keepsLines: true));
             else
                 output.WriteRawLine(Utf8.IsValid(value.Span) ? found.ValueText : throw new IOException(NotTextMessage));
         });
     }
 
-    public static Command List(ToolOutput output, ClusterOptions options)
+    public static Command List(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Option<bool> isHex, Option<long> revision, Option<bool> allowStale) = (Hex(), Revision(), Serializable());
+        (Option<bool> isHex, Option<long> revision, Option<bool> allowStale) = (HexOption(), RevisionOption(), SerializableOption());
         Argument<string> prefix = new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
         Option<bool> hasValues = new("--values") { Description = "print each key with its value, separated by a tab" };
         Option<int> limit = new("--limit") { Description = "the maximum number of keys" };
         Command command = new("list", "list keys, all at one revision") { prefix, hasValues, limit, revision, allowStale, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (bool values, bool hex, bool isJson, bool isFirst) = (parsed.GetValue(hasValues), parsed.GetValue(isHex), format == "json", true);
-            RangeOptions read = new()
+            (bool includeValues, bool hex, bool isJson, bool isFirst) = (parsed.GetValue(hasValues), parsed.GetValue(isHex), format == "json", true);
+            RangeOptions readOptions = new()
             {
-                KeysOnly = !values,
+                KeysOnly = !includeValues,
                 Limit = parsed.GetValue(limit),
                 Revision = parsed.GetValue(revision),
                 Serializable = parsed.GetValue(allowStale),
-                PageSize = values ? PageSizeWithValues : new RangeOptions().PageSize,
+                PageSize = includeValues ? PageSizeWithValues : new RangeOptions().PageSize,
             };
             // Stream the output, because there may be millions of keys.
             void PrintPair(KeyValue pair)
             {
                 if (isJson)
-                    output.Write((isFirst ? "{\"keys\":[" : ",") + ToolOutput.Json(KeyText.Describe(pair, values)));
+                    output.Write((isFirst ? "{\"keys\":[" : ",") + ToolOutput.FormatJson(KeyTextConverter.ToJson(pair, includeValues)));
                 else
-                    output.WriteLine(FormatKey(pair.Key.Span, hex) + (values ? $"\t{TerminalText.Escape(pair.Value.Span)}" : ""));
+                    output.WriteLine(FormatKey(pair.Key.Span, hex) + (includeValues ? $"\t{TerminalEscaper.Escape(pair.Value.Span)}" : ""));
                 isFirst = false;
             }
-            KeyRange range = KeyRange.Prefix(KeyText.Parse(parsed.GetValue(prefix)!, hex));
-            await cluster.ReadAsync(range, read, PrintPair, cancellationToken).ConfigureAwait(false);
+            KeyRange range = KeyRange.Prefix(KeyTextConverter.Parse(parsed.GetValue(prefix)!, hex));
+            await cluster.ReadAsync(range, readOptions, PrintPair, cancellationToken).ConfigureAwait(false);
             if (isJson)
                 output.WriteLine(isFirst ? "{\"keys\":[]}" : "]}");
         });
     }
 
-    public static Command Put(ToolOutput output, ClusterOptions options)
+    public static Command Put(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> isHex) = (Key(), Hex());
+        (Argument<string> key, Option<bool> isHex) = (KeyArgument(), HexOption());
         Argument<string?> text = new("value") { Description = "the value as text", Arity = ArgumentArity.ZeroOrOne };
         Option<string?> file = new("--file") { Description = "a file with the raw value" };
         Command command = new("put", "store a value under a key") { key, text, file, isHex };
@@ -91,29 +92,29 @@ internal static class KeyCommands
                 (null, { } path) => await ReadValueAsync(path, cancellationToken).ConfigureAwait(false),
                 _ => throw new IOException("Specify the value exactly once: either as an argument after the key, or with --file."),
             };
-            byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
-            long revision = (await cluster.PutAsync(name, value, cancellationToken).ConfigureAwait(false)).Revision;
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
+            long revision = (await cluster.PutAsync(keyBytes, value, cancellationToken).ConfigureAwait(false)).Revision;
             output.Report(format, new JsonObject { ["revision"] = revision }, $"Put at revision {revision}.");
         });
     }
 
-    public static Command Delete(ToolOutput output, ClusterOptions options)
+    public static Command Delete(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> isHex, Option<bool> confirmed) = (Key(), Hex(), ToolOutput.YesOption());
+        (Argument<string> key, Option<bool> isHex, Option<bool> confirmed) = (KeyArgument(), HexOption(), ToolOutput.YesOption());
         Option<bool> isPrefix = new("--prefix") { Description = "delete all keys with this prefix" };
         Command command = new("delete", "delete a key, or all keys with a prefix") { key, isPrefix, confirmed, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
             // An unset variable in a script must not delete all keys.
-            if (name.Length == 0)
+            if (keyBytes.Length == 0)
                 throw new IOException("The key is empty. To delete all keys, run the command once for each key prefix.");
-            KeyRange range = parsed.GetValue(isPrefix) ? KeyRange.Prefix(name) : KeyRange.Single(name);
+            KeyRange range = parsed.GetValue(isPrefix) ? KeyRange.Prefix(keyBytes) : KeyRange.Single(keyBytes);
             if (!parsed.GetValue(confirmed))
             {
                 long count = await cluster.CountAsync(range, cancellationToken).ConfigureAwait(false);
                 string matchText = range.IsSingle ? "named" : "beginning with";
-                output.Confirm(confirmed: false, $"This deletes {FormatKeyCount(count)} {matchText} '{TerminalText.Escape(name)}'.");
+                output.Confirm(confirmed: false, $"This deletes {FormatKeyCount(count)} {matchText} '{TerminalEscaper.Escape(keyBytes)}'.");
             }
             DeleteResult result = await cluster.DeleteAsync(range, cancellationToken).ConfigureAwait(false);
             JsonObject deleted = new() { ["deleted"] = result.Deleted, ["revision"] = result.Revision };
@@ -126,27 +127,27 @@ internal static class KeyCommands
     {
         await using FileStream file = File.OpenRead(path);
         using MemoryStream value = new();
-        byte[] piece = new byte[64 * 1024];
-        for (int count; (count = await file.ReadAsync(piece, cancellationToken).ConfigureAwait(false)) > 0;)
+        byte[] buffer = new byte[64 * 1024];
+        for (int count; (count = await file.ReadAsync(buffer, cancellationToken).ConfigureAwait(false)) > 0;)
         {
-            value.Write(piece, 0, count);
-            if (value.Length > StoreLimits.RequestBytesMax)
-                throw new IOException($"{path} has more than {StoreLimits.RequestBytesMax} bytes, which exceeds the maximum value size.");
+            value.Write(buffer, 0, count);
+            if (value.Length > StoreOptionLimits.RequestBytesMax)
+                throw new IOException($"{path} has more than {StoreOptionLimits.RequestBytesMax} bytes, which exceeds the maximum value size.");
         }
         return value.ToArray();
     }
 
-    private static string FormatKey(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : TerminalText.Escape(key);
+    private static string FormatKey(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : TerminalEscaper.Escape(key);
 
     private static string FormatKeyCount(long count) => count == 1 ? "1 key" : $"{count} keys";
 
-    private static Argument<string> Key() => new("key") { Description = "the key" };
+    private static Argument<string> KeyArgument() => new("key") { Description = "the key" };
 
-    private static Option<bool> Hex() => new("--hex") { Description = "keys are hexadecimal" };
+    private static Option<bool> HexOption() => new("--hex") { Description = "keys are hexadecimal" };
 
-    private static Option<long> Revision() => new("--revision") { Description = "read at this revision" };
+    private static Option<long> RevisionOption() => new("--revision") { Description = "read at this revision" };
 
-    private static Option<bool> Serializable() => new("--serializable")
+    private static Option<bool> SerializableOption() => new("--serializable")
     {
         Description = "read one member's local copy; works without a quorum, but may be stale",
     };

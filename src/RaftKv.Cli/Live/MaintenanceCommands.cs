@@ -9,7 +9,7 @@ namespace RaftKv.Cli.Live;
 /// <summary><c>raftkv compact</c>, <c>disarm</c> and <c>activate-format</c>.</summary>
 internal static class MaintenanceCommands
 {
-    public static Command Compact(ToolOutput output, ClusterOptions options)
+    public static Command Compact(ToolOutput output, ClusterConnectionOptions options)
     {
         Argument<long> revision = new("revision") { Description = "the oldest revision that stays readable" };
         Option<bool> confirmed = ToolOutput.YesOption();
@@ -24,15 +24,15 @@ internal static class MaintenanceCommands
         });
     }
 
-    public static Command Disarm(ToolOutput output, ClusterOptions options) => options.Bind(
+    public static Command Disarm(ToolOutput output, ClusterConnectionOptions options) => options.Bind(
         new Command("disarm", "clear all alarms; an alarm is raised again if its cause persists"),
         async (cluster, _, format, cancellationToken) =>
         {
-            IReadOnlyList<string> cleared = await cluster.DisarmAsync(cancellationToken).ConfigureAwait(false);
+            IReadOnlyList<string> cleared = await cluster.DisarmAlarmsAsync(cancellationToken).ConfigureAwait(false);
             output.Write(format, new JsonObject { ["ended"] = new JsonArray([.. cleared.Select(alarm => JsonValue.Create(alarm))]) });
         });
 
-    public static Command ActivateFormat(ToolOutput output, ClusterOptions options)
+    public static Command ActivateFormat(ToolOutput output, ClusterConnectionOptions options)
     {
         Option<bool> confirmed = ToolOutput.YesOption();
         Command command = new("activate-format", "applications with ActivatesFormats off: complete an upgrade") { confirmed };

@@ -10,20 +10,22 @@ namespace RaftKv.Cli.Live;
 /// <summary><c>raftkv member</c> and <c>raftkv move-leader</c>: manage the members and the leadership of a running cluster.</summary>
 internal static class MemberCommands
 {
-    public static Command Create(ToolOutput output, ClusterOptions options) => new("member", "list and change the members of a running cluster")
+    public static Command Create(ToolOutput output, ClusterConnectionOptions options) => new(
+        "member", "list and change the members of a running cluster")
     {
         List(output, options),
         Add(output, options),
         Remove(output, options),
         Replace(output, options),
-        Change(output, options, new("promote", "promote a learner to a voter"), MembershipAction.Promote, "votes once it has caught up"),
-        Change(output, options, new("demote", "applications: demote a voter to a learner"), MembershipAction.Demote, "is a learner"),
+        CreateRoleChangeCommand(
+            output, options, new("promote", "promote a learner to a voter"), MembershipAction.Promote, "votes once it has caught up"),
+        CreateRoleChangeCommand(output, options, new("demote", "applications: demote a voter to a learner"), MembershipAction.Demote, "is a learner"),
         Move(output, options),
     };
 
-    public static Command MoveLeader(ToolOutput output, ClusterOptions options)
+    public static Command MoveLeader(ToolOutput output, ClusterConnectionOptions options)
     {
-        Argument<string> memberArg = Member();
+        Argument<string> memberArg = MemberArgument();
         Command command = new("move-leader", "transfer leadership to another voter") { memberArg };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
@@ -33,7 +35,7 @@ internal static class MemberCommands
         });
     }
 
-    private static Command List(ToolOutput output, ClusterOptions options) =>
+    private static Command List(ToolOutput output, ClusterConnectionOptions options) =>
         options.Bind(new Command("list", "list the members; works without a quorum"), async (cluster, _, format, cancellationToken) =>
         {
             IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
@@ -41,12 +43,12 @@ internal static class MemberCommands
             if (format == "json")
                 output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
             else
-                output.Table(rows, ["address", "kind", "id", "name", "zone"]);
+                output.WriteTable(rows, ["address", "kind", "id", "name", "zone"]);
         });
 
-    private static Command Add(ToolOutput output, ClusterOptions options)
+    private static Command Add(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> address, Option<long> id) = (Address(), NewId());
+        (Argument<string> address, Option<long> id) = (AddressArgument(), NewIdOption());
         Option<bool> isLearner = new("--learner") { Description = "add it as a learner, which does not vote until it is promoted" };
         Command command = new("add", "add a member; start it afterward") { address, id, isLearner };
         return options.Bind(command, (cluster, parsed, format, cancellationToken) => AddAsync(
@@ -60,57 +62,58 @@ internal static class MemberCommands
             cancellationToken));
     }
 
-    private static Command Remove(ToolOutput output, ClusterOptions options)
+    private static Command Remove(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> memberArg, Option<bool> confirmed) = (Member(), ToolOutput.YesOption());
+        (Argument<string> memberArg, Option<bool> confirmed) = (MemberArgument(), ToolOutput.YesOption());
         Option<bool> force = new("--force") { Description = "applications: remove it even if the cluster would lose its quorum" };
         Command command = new("remove", "remove a member permanently") { memberArg, force, confirmed };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             output.Confirm(parsed.GetValue(confirmed), RemovalWarning(member));
-            MembershipOrder order = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(force) };
-            await cluster.ChangeMembersAsync(order, cancellationToken).ConfigureAwait(false);
+            MembershipOrder change = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(force) };
+            await cluster.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
             output.Report(format, Describe(member), $"Member {member} was removed.");
         });
     }
 
-    private static Command Replace(ToolOutput output, ClusterOptions options)
+    private static Command Replace(ToolOutput output, ClusterConnectionOptions options)
     {
         (Argument<string> memberArg, Argument<string> address, Option<long> id, Option<bool> confirmed) =
-            (Member(), Address(), NewId(), ToolOutput.YesOption());
+            (MemberArgument(), AddressArgument(), NewIdOption(), ToolOutput.YesOption());
         Command command = new("replace", "applications: replace a member with a new one, in one step") { memberArg, address, id, confirmed };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             output.Confirm(parsed.GetValue(confirmed), RemovalWarning(member));
-            MembershipOrder order = new()
+            MembershipOrder change = new()
             {
                 Action = MembershipAction.Replace,
                 Replaced = member.Id,
                 Member = parsed.GetValue(id),
                 Address = parsed.GetValue(address),
             };
-            await AddAsync(output, cluster, format, order, cancellationToken).ConfigureAwait(false);
+            await AddAsync(output, cluster, format, change, cancellationToken).ConfigureAwait(false);
         });
     }
 
-    private static Command Move(ToolOutput output, ClusterOptions options)
+    private static Command Move(ToolOutput output, ClusterConnectionOptions options)
     {
-        (Argument<string> memberArg, Argument<string> address) = (Member(), Address());
+        (Argument<string> memberArg, Argument<string> address) = (MemberArgument(), AddressArgument());
         Command command = new("move", "change a member's address") { memberArg, address };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
-            MembershipOrder order = new() { Action = MembershipAction.Move, Member = member.Id, Address = parsed.GetValue(address) };
-            await cluster.ChangeMembersAsync(order, cancellationToken).ConfigureAwait(false);
-            output.Report(format, Describe(member with { Address = order.Address! }), $"Member {member.Name} now has the address {order.Address}.");
+            MembershipOrder change = new() { Action = MembershipAction.Move, Member = member.Id, Address = parsed.GetValue(address) };
+            await cluster.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
+            output.Report(format, Describe(member with { Address = change.Address! }), $"Member {member.Name} now has the address {change.Address}.");
         });
     }
 
-    private static Command Change(ToolOutput output, ClusterOptions options, Command command, MembershipAction action, string result)
+    private static Command CreateRoleChangeCommand(
+        ToolOutput output, ClusterConnectionOptions options, Command command, MembershipAction action, string result)
     {
-        Argument<string> memberArg = Member();
+        Argument<string> memberArg = MemberArgument();
         command.Arguments.Add(memberArg);
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
@@ -120,14 +123,14 @@ internal static class MemberCommands
         });
     }
 
-    private static async Task AddAsync(ToolOutput output, IOperatedCluster cluster, string format, MembershipOrder order, CancellationToken token)
+    private static async Task AddAsync(ToolOutput output, IClusterAdmin cluster, string format, MembershipOrder change, CancellationToken token)
     {
-        (string id, string next) = (await cluster.ChangeMembersAsync(order, token).ConfigureAwait(false))!.Value;
-        JsonObject added = new() { ["id"] = id, ["address"] = order.Address, ["next"] = next };
-        output.Report(format, added, $"Member {id} at {order.Address} was added.", next);
+        (string id, string nextStep) = (await cluster.ChangeMembersAsync(change, token).ConfigureAwait(false))!.Value;
+        JsonObject added = new() { ["id"] = id, ["address"] = change.Address, ["next"] = nextStep };
+        output.Report(format, added, $"Member {id} at {change.Address} was added.", nextStep);
     }
 
-    private static async Task<ListedMember> FindAsync(IOperatedCluster cluster, string idOrName, CancellationToken cancellationToken)
+    private static async Task<ListedMember> FindAsync(IClusterAdmin cluster, string idOrName, CancellationToken cancellationToken)
     {
         IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
         ListedMember[] found = [.. members.Where(member => member.Name == idOrName)];
@@ -154,9 +157,11 @@ internal static class MemberCommands
     private static string RemovalWarning(ListedMember member) =>
         $"Member {member} will be removed permanently, and its data cannot be used afterward.";
 
-    private static Argument<string> Member() => new("member") { Description = "the member's ID, its peer address, or a server's name" };
+    private static Argument<string> MemberArgument() => new("member") { Description = "the member's ID, its peer address, or a server's name" };
 
-    private static Argument<string> Address() => new("address") { Description = "the member's peer address: host:port, or a URL for a server" };
+    private static Argument<string> AddressArgument() =>
+        new("address") { Description = "the member's peer address: host:port, or a URL for a server" };
 
-    private static Option<long> NewId() => new("--id") { Description = "applications: the new member's NodeId, which must never have been used" };
+    private static Option<long> NewIdOption() =>
+        new("--id") { Description = "applications: the new member's NodeId, which must never have been used" };
 }

@@ -19,59 +19,59 @@ internal static class QueueCommands
         ["name", "status", "consumers", "ready", "oldest", "running", "hung", "delayed", "failing", "dead"];
     private static readonly string[] ItemColumns = ["id", "attempts", "since", "due", "replica", "hung", "value", "reason"];
 
-    private static readonly WorkCommand[] Changes =
+    private static readonly JobOrQueueCommand[] ControlCommands =
     [
-        new("pause", WorkOperations.QueuePause, "deliver no further items"),
-        new("resume", WorkOperations.QueueResume, "end a pause"),
-        new("retry", WorkOperations.ItemRetry, "make a delayed, dead or running item ready now; a running handler is canceled"),
-        new("delete", WorkOperations.ItemDelete, "delete an item", "The item is deleted permanently."),
-        new("requeue", WorkOperations.QueueRequeue, "requeue all dead letters", "All dead letters of the queue are delivered again."),
+        new("pause", JobAndQueueOperations.QueuePause, "deliver no further items"),
+        new("resume", JobAndQueueOperations.QueueResume, "end a pause"),
+        new("retry", JobAndQueueOperations.ItemRetry, "make a delayed, dead or running item ready now; a running handler is canceled"),
+        new("delete", JobAndQueueOperations.ItemDelete, "delete an item", "The item is deleted permanently."),
+        new("requeue", JobAndQueueOperations.QueueRequeue, "requeue all dead letters", "All dead letters of the queue are delivered again."),
     ];
 
-    public static Command Create(ToolOutput output, Func<ClusterOptions> options)
+    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> options)
     {
         Command command = new("queues", "list and pause queues, and retry or delete their items")
         {
             List(output, options()),
-            Items(output, options(), "running", "list the items that are being handled"),
-            Items(output, options(), "delayed", "list the items that wait for a retry or for their due time"),
-            Items(output, options(), "dead", "list the dead letters"),
+            CreateListItemsCommand(output, options(), "running", "list the items that are being handled"),
+            CreateListItemsCommand(output, options(), "delayed", "list the items that wait for a retry or for their due time"),
+            CreateListItemsCommand(output, options(), "dead", "list the dead letters"),
         };
-        foreach (WorkCommand change in Changes)
+        foreach (JobOrQueueCommand change in ControlCommands)
             command.Add(change.Create(output, options()));
         return command;
     }
 
-    private static Command List(ToolOutput output, ClusterOptions options)
+    private static Command List(ToolOutput output, ClusterConnectionOptions options)
     {
         Argument<string?> name = new("name") { Description = "one queue, which need not be registered", Arity = ArgumentArity.ZeroOrOne };
         return options.Bind(new Command("list", "show every registered queue") { name }, async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(WorkOperations.QueueStatus) { Name = parsed.GetValue(name) };
-            QueueList list = (await cluster.OperateWorkAsync(request, cancellationToken).ConfigureAwait(false)).Queues!;
+            OperatorRequest request = new(JobAndQueueOperations.QueueStatus) { Name = parsed.GetValue(name) };
+            QueueList list = (await cluster.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false)).Queues!;
             if (format == "json" || list.Queues.Count == 0)
             {
                 output.Report(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.QueueList)!.AsObject(), "No queue is registered.");
                 return;
             }
-            output.Table([.. list.Queues.Select(Describe)], QueueColumns);
+            output.WriteTable([.. list.Queues.Select(Describe)], QueueColumns);
             if (list.HasMore)
                 output.WriteLine("More queues are not listed.");
         });
     }
 
-    private static Command Items(ToolOutput output, ClusterOptions options, string state, string description)
+    private static Command CreateListItemsCommand(ToolOutput output, ClusterConnectionOptions options, string state, string description)
     {
         Argument<string> name = new("name") { Description = "the queue's name" };
         Option<int> limit = new("--limit") { Description = "the most items to list, up to 1000", DefaultValueFactory = static _ => 50 };
         Option<string?> after = new("--after") { Description = "continue after the previous page" };
         return options.Bind(new Command(state, description) { name, limit, after }, async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(WorkOperations.QueueItems)
+            OperatorRequest request = new(JobAndQueueOperations.QueueItems)
             {
                 Name = parsed.GetValue(name), State = state, Limit = parsed.GetValue(limit), After = parsed.GetValue(after),
             };
-            ItemList page = (await cluster.OperateWorkAsync(request, cancellationToken).ConfigureAwait(false)).Items!;
+            QueueItemListing page = (await cluster.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false)).Items!;
             if (format == "json")
             {
                 output.Report(format, new JsonObject { ["items"] = new JsonArray([.. page.Items.Select(ToJson)]), ["next"] = page.Next });
@@ -80,7 +80,7 @@ internal static class QueueCommands
             if (page.Items.Count == 0)
                 output.WriteLine($"No {state} items.");
             else
-                output.Table([.. page.Items.Select(Describe)], ItemColumns);
+                output.WriteTable([.. page.Items.Select(Describe)], ItemColumns);
             if (page.Next is not null)
                 output.WriteLine($"For the next page, add --after {page.Next}");
         });
@@ -92,7 +92,7 @@ internal static class QueueCommands
         ["status"] = queue.IsPaused ? "paused" : queue.IsUnconsumed ? "unconsumed" : "active",
         ["consumers"] = queue.Consumers,
         ["ready"] = queue.Ready,
-        ["oldest"] = queue is { Ready: > 0, OldestSeconds: { } seconds } ? FindingText.Duration(TimeSpan.FromSeconds(seconds)) : null,
+        ["oldest"] = queue is { Ready: > 0, OldestSeconds: { } seconds } ? FindingFormatter.FormatDuration(TimeSpan.FromSeconds(seconds)) : null,
         ["running"] = queue.Running,
         ["hung"] = queue.Hung,
         ["delayed"] = queue.Delayed,
@@ -109,7 +109,8 @@ internal static class QueueCommands
         ["replica"] = item.Replica,
         ["hung"] = item.IsHung ? "yes" : null,
         ["value"] =
-            TerminalText.Escape(item.Value.Span[..Utf8Text.CutAt(item.Value.Span, PreviewBytes)]) + (item.ValueBytes > PreviewBytes ? "..." : ""),
+            TerminalEscaper.Escape(item.Value.Span[..Utf8Truncation.TruncatedLength(item.Value.Span, PreviewBytes)])
+                + (item.ValueBytes > PreviewBytes ? "..." : ""),
         ["reason"] = item.Reason,
     };
 
@@ -117,7 +118,7 @@ internal static class QueueCommands
     {
         JsonObject json = JsonSerializer.SerializeToNode(item, WorkJson.Default.ListedItem)!.AsObject();
         json.Remove("value");
-        KeyText.Add(json, "value", item.Value.Span);
+        KeyTextConverter.AddTextOrBase64(json, "value", item.Value.Span);
         return json;
     }
 }

@@ -15,7 +15,7 @@ internal static class StatusCommand
     private static readonly string[] Columns = ["address", "role", "revision", "lag", "term", "MiB", "id", "name", "zone", "errors"];
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
 
-    public static Command Create(ToolOutput output, ClusterOptions options)
+    public static Command Create(ToolOutput output, ClusterConnectionOptions options)
     {
         Option<bool> waitOption = new("--wait") { Description = "wait until all members are reachable, follow the same leader and have caught up" };
         Option<int?> voters = new("--voters") { Description = "like --wait, and also wait until the cluster has this many voters" };
@@ -23,21 +23,21 @@ internal static class StatusCommand
         Command command = new("status", "show the status of a running cluster; fails if there is no leader") { waitOption, voters, seconds };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (IReadOnlyList<MemberStatusRow> members, string? unmet) = parsed.GetValue(waitOption) || parsed.GetValue(voters) is not null
+            (IReadOnlyList<MemberStatusRow> members, string? unmetCondition) = parsed.GetValue(waitOption) || parsed.GetValue(voters) is not null
                 ? await WaitAsync(cluster, parsed.GetValue(voters), parsed.GetValue(seconds), output, cancellationToken).ConfigureAwait(false)
                 : (await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false), null);
             if (members.All(member => member.Failure is not null))
-                throw MemberFailures.Combine(members.Select(member => member.Failure!));
-            MemberStatusRow best = members.Where(member => member.Failure is null)
+                throw MemberErrorAggregator.Combine(members.Select(member => member.Failure!));
+            MemberStatusRow reference = members.Where(member => member.Failure is null)
                 .MaxBy(member => (member.Leader is not null, member.Term, member.IsLeader))!;
-            Write(output, format, best, members);
-            return unmet is not null ? throw new IOException($"Timed out after {parsed.GetValue(seconds)} s: {unmet}")
-                : best.Leader is null ? 1 : 0;
+            Write(output, format, reference, members);
+            return unmetCondition is not null ? throw new IOException($"Timed out after {parsed.GetValue(seconds)} s: {unmetCondition}")
+                : reference.Leader is null ? 1 : 0;
         });
     }
 
     private static async Task<(IReadOnlyList<MemberStatusRow> Members, string? Missing)> WaitAsync(
-        IOperatedCluster cluster, int? voters, int seconds, ToolOutput output, CancellationToken cancellationToken)
+        IClusterAdmin cluster, int? voters, int seconds, ToolOutput output, CancellationToken cancellationToken)
     {
         long startedAt = TimeProvider.System.GetTimestamp();
         // Under load, the members are never at the same revision. So wait for a fixed goal: the highest revision at the moment when all were first
@@ -46,17 +46,17 @@ internal static class StatusCommand
         while (true)
         {
             IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
-            string? unmet = FindUnmetCondition(members, voters);
-            if (unmet is null)
+            string? unmetCondition = FindUnmetCondition(members, voters);
+            if (unmetCondition is null)
             {
                 targetRevision ??= members.Max(member => member.Revision);
-                unmet = members.FirstOrDefault(member => member.Revision < targetRevision) is { } lagging
+                unmetCondition = members.FirstOrDefault(member => member.Revision < targetRevision) is { } lagging
                     ? $"{lagging.Address} lacks revision {targetRevision}."
                     : null;
             }
-            if (unmet is null || TimeProvider.System.GetElapsedTime(startedAt).TotalSeconds >= seconds)
-                return (members, unmet);
-            output.ShowWaiting(unmet);
+            if (unmetCondition is null || TimeProvider.System.GetElapsedTime(startedAt).TotalSeconds >= seconds)
+                return (members, unmetCondition);
+            output.ShowWaiting(unmetCondition);
             await Task.Delay(PollInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -66,39 +66,40 @@ internal static class StatusCommand
     {
         if (members.FirstOrDefault(member => member.Failure is not null) is { } unreachable)
             return unreachable.Failure!.Message;
-        if (members.FirstOrDefault(member => !member.IsReady || member.Info is null or { Kind: Node.MemberKind.Joining }) is { } lagging)
+        if (members.FirstOrDefault(member => !member.IsReady || member.MembershipEntry is null or { Kind: Node.MemberKind.Joining }) is { } lagging)
             return $"{lagging.Address} is not ready. {string.Join(' ', lagging.Errors)}".TrimEnd();
         if (members.FirstOrDefault(member => member.IsLeader) is not { } leader || members.Any(member => member.Leader != leader.Id))
             return "The members do not follow the same leader.";
-        int voters = Voters(members);
+        int voters = CountVoters(members);
         if (expectedVoters is not null && voters != expectedVoters)
             return $"{voters} members vote, not {expectedVoters}.";
         return leader.FailuresTolerated < (voters - 1) / 2 ? leader.Activity ?? "The leader does not report all voters as healthy yet." : null;
     }
 
-    private static void Write(ToolOutput output, string format, MemberStatusRow best, IReadOnlyList<MemberStatusRow> members)
+    private static void Write(ToolOutput output, string format, MemberStatusRow reference, IReadOnlyList<MemberStatusRow> members)
     {
-        int voters = Voters(members);
-        int spareVoters = members.Count(member => member is { Info.Votes: true, IsReady: true }) - (voters / 2) - 1;
+        int voters = CountVoters(members);
+        int spareVoters = members.Count(member => member is { MembershipEntry.Votes: true, IsReady: true }) - (voters / 2) - 1;
         // Prefer the leader's figure, because the leader may reach members that this tool cannot.
-        int? tolerated = best.Leader is null ? null : best.FailuresTolerated ?? Math.Max(0, spareVoters);
+        int? tolerated = reference.Leader is null ? null : reference.FailuresTolerated ?? Math.Max(0, spareVoters);
         JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(member => Describe(member, format))];
         if (format == "json")
         {
             output.Write(format, new JsonObject
             {
-                ["cluster"] = best.Cluster,
-                ["leader"] = best.Leader,
+                ["cluster"] = reference.Cluster,
+                ["leader"] = reference.Leader,
                 ["voters"] = voters,
                 ["failuresTolerated"] = tolerated,
-                ["activity"] = best.Activity,
+                ["activity"] = reference.Activity,
                 ["members"] = new JsonArray(rows),
             });
             return;
         }
         string state = tolerated is null ? "and no leader" : $"of which {tolerated} more may fail";
-        output.WriteLine($"Cluster {best.Cluster} has {voters} {(voters == 1 ? "voter" : "voters")}, {state}. {best.Activity}".TrimEnd());
-        output.Table(rows, Columns);
+        output.WriteLine(
+            $"Cluster {reference.Cluster} has {voters} {(voters == 1 ? "voter" : "voters")}, {state}. {reference.Activity}".TrimEnd());
+        output.WriteTable(rows, Columns);
     }
 
     private static JsonObject Describe(MemberStatusRow member, string format)
@@ -108,10 +109,10 @@ internal static class StatusCommand
         JsonObject row = new()
         {
             ["id"] = member.Id,
-            ["name"] = member.Info?.ServerName,
-            ["address"] = member.Address.Length > 0 ? member.Address : member.Info?.Address ?? "",
-            ["kind"] = member.Info?.KindText,
-            ["zone"] = member.Info?.Zone,
+            ["name"] = member.MembershipEntry?.ServerName,
+            ["address"] = member.Address.Length > 0 ? member.Address : member.MembershipEntry?.Address ?? "",
+            ["kind"] = member.MembershipEntry?.KindText,
+            ["zone"] = member.MembershipEntry?.Zone,
             ["role"] = member.Failure is null ? member.Role : "unreachable",
             ["ready"] = member.IsReady,
             ["lag"] = member.Lag,
@@ -119,11 +120,11 @@ internal static class StatusCommand
         };
         if (member.Failure is null)
         {
-            (row["term"], row["applied"], row["revision"]) = (member.Term, member.Applied, member.Revision);
+            (row["term"], row["applied"], row["revision"]) = (member.Term, member.AppliedIndex, member.Revision);
             row[isJson ? "storeBytes" : "MiB"] = isJson ? member.StoreBytes : Math.Round(member.StoreBytes / Mebibyte, 1);
         }
         return row;
     }
 
-    private static int Voters(IReadOnlyList<MemberStatusRow> members) => members.Count(member => member.Info is { Votes: true });
+    private static int CountVoters(IReadOnlyList<MemberStatusRow> members) => members.Count(member => member.MembershipEntry is { Votes: true });
 }

@@ -13,7 +13,7 @@ internal static class TopCommand
 
     private static readonly string[] Columns = ["endpoint", "id", "role", "term", "applied", "revision", "writes/s", "MiB", "errors"];
 
-    public static Command Create(ToolOutput output, ClusterOptions options)
+    public static Command Create(ToolOutput output, ClusterConnectionOptions options)
     {
         Option<bool> once = new("--once") { Description = "print once and exit" };
         Command command = new("top", "monitor the members of a running cluster") { once };
@@ -21,11 +21,11 @@ internal static class TopCommand
         {
             using PeriodicTimer timer = new(TimeSpan.FromSeconds(1), TimeProvider.System);
             (IReadOnlyList<MemberStatusRow> previous, long previousPollAt) = ([], 0);
-            bool isLast = parsed.GetValue(once);
+            bool runsOnce = parsed.GetValue(once);
             do
             {
                 long polledAt = TimeProvider.System.GetTimestamp();
-                IReadOnlyList<MemberStatusRow> members = await cluster.PollAsync(cancellationToken).ConfigureAwait(false);
+                IReadOnlyList<MemberStatusRow> members = await cluster.PollStatusesAsync(cancellationToken).ConfigureAwait(false);
                 // Measure the interval, because an unreachable member makes a round take longer than a second.
                 double seconds = TimeProvider.System.GetElapsedTime(previousPollAt, polledAt).TotalSeconds;
                 JsonObject[] rows = [.. members.Select(member => Describe(member, previous, seconds))];
@@ -35,10 +35,10 @@ internal static class TopCommand
                     output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
                     continue;
                 }
-                output.Write(!isLast && output.IsTerminal ? ClearScreen : "");
-                output.Table(rows, Columns, showsEmpty: true);
+                output.Write(!runsOnce && output.IsTerminal ? ClearScreen : "");
+                output.WriteTable(rows, Columns, showsEmpty: true);
             }
-            while (!isLast && await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false));
+            while (!runsOnce && await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false));
         });
     }
 
@@ -53,7 +53,7 @@ internal static class TopCommand
             ["id"] = member.Id,
             ["role"] = member.Role,
             ["term"] = member.Term,
-            ["applied"] = member.Applied,
+            ["applied"] = member.AppliedIndex,
             ["revision"] = member.Revision,
             ["writes/s"] = last is null ? 0 : (long)Math.Round((member.Revision - last.Revision) / seconds),
             ["MiB"] = Math.Round(member.StoreBytes / Mebibyte, 1),

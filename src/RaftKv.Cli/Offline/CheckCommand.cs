@@ -12,22 +12,22 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv check</c>: reads every byte of a member's log and store.</summary>
 internal static class CheckCommand
 {
-    public static Command Create(ToolOutput output, BackupKeyFiles keys)
+    public static Command Create(ToolOutput output, BackupKeyFileOptions keys)
     {
-        Option<string> directory = MemberFiles.Option();
-        Option<string?> logs = LogFolder.Option();
+        Option<string> directory = OfflineMemberFiles.DataDirOption();
+        Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
         Option<string> format = ToolOutput.FormatOption();
-        Command command = new("check", "check the files of a stopped member for damage") { directory, logs, format };
+        Command command = new("check", "check the files of a stopped member for damage") { directory, walDirOption, format };
         command.SetAction(parsed =>
         {
-            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
-            WalVerification? log = files.OpenLog(parsed.GetValue(logs)) is { } segments
-                ? WalInspector.Verify(segments, progress => output.Progress("log", progress.SegmentsDone, progress.Segments))
+            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
+            WalVerification? log = files.OpenLog(parsed.GetValue(walDirOption)) is { } segments
+                ? WalInspector.Verify(segments, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments))
                 : null;
             List<string> defects = [];
             foreach ((string name, IStorageDirectory store) in files.Stores)
             {
-                CheckReport report = StoreInspector.Check(store, progress => output.Progress(name, progress.Done, progress.Total));
+                CheckReport report = StoreInspector.Check(store, progress => output.ShowProgress(name, progress.Done, progress.Total));
                 defects.AddRange(report.Defects.Select(defect => files.Stores.Count > 1 ? $"{name}: {defect}" : defect));
             }
             bool isSound = log?.IsSound != false && defects.Count == 0;

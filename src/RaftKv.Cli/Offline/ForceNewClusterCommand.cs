@@ -18,7 +18,7 @@ internal static class ForceNewClusterCommand
     public static Command Create(ToolOutput output)
     {
         Option<string> directory = new("--data-dir") { Description = "the data directory of the stopped survivor", Required = true };
-        Option<string?> logs = LogFolder.Option();
+        Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
         Option<string?> name = new("--cluster-id")
         {
             Description = "applications: the ClusterId of the new cluster; start the member with it afterward",
@@ -27,22 +27,22 @@ internal static class ForceNewClusterCommand
         Option<string> format = ToolOutput.FormatOption();
         Command command = new("force-new-cluster", "turn one survivor into a new cluster, after the quorum is permanently lost")
         {
-            directory, logs, name, confirmed, format,
+            directory, walDirOption, name, confirmed, format,
         };
         command.SetAction(parsed =>
         {
-            (string data, string? cluster) = (parsed.GetValue(directory)!, parsed.GetValue(name));
-            string store = MemberFiles.Find(data);
-            MemberIdentity? server = store == data ? null : MemberIdentityFile.Read(data);
-            ValidateArguments(data, store, server, cluster);
-            string log = LogFolder.Find(store, parsed.GetValue(logs)) ?? throw new IOException(
-                $"The member in {data} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself.");
+            (string dataDirectory, string? cluster) = (parsed.GetValue(directory)!, parsed.GetValue(name));
+            string store = OfflineMemberFiles.FindStoreDirectory(dataDirectory);
+            MemberIdentity? serverIdentity = store == dataDirectory ? null : MemberIdentityFile.Read(dataDirectory);
+            ValidateArguments(dataDirectory, store, serverIdentity, cluster);
+            string log = WalDirectoryLocator.Find(store, parsed.GetValue(walDirOption)) ?? throw new IOException(
+                $"The member in {dataDirectory} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself.");
             output.Confirm(parsed.GetValue(confirmed), Warning);
-            JsonObject result = server is null
+            JsonObject result = serverIdentity is null
                 ? Describe(StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = store, LogDirectory = log }, cluster!))
                 : new JsonObject
                 {
-                    ["member"] = $"{IdentityResolver.ForceNewCluster(data, log, server).NodeId:x}",
+                    ["member"] = $"{MemberIdentityResolver.ForceNewCluster(dataDirectory, log, serverIdentity).NodeId:x}",
                     ["next"] = "start it with its flags as before",
                 };
             output.Write(parsed.GetValue(format)!, result);
@@ -50,17 +50,18 @@ internal static class ForceNewClusterCommand
         return command;
     }
 
-    private static void ValidateArguments(string data, string store, MemberIdentity? server, string? cluster)
+    private static void ValidateArguments(string dataDirectory, string store, MemberIdentity? serverIdentity, string? cluster)
     {
-        if (server is null && File.Exists(Path.Combine(store, DataLayout.IdentityName)))
+        if (serverIdentity is null && File.Exists(Path.Combine(store, DataDirectoryLayout.IdentityFileName)))
             throw new SettingsException($"{store} is only part of a server's data directory; specify the whole data directory.");
-        if (server is null && cluster is null)
+        if (serverIdentity is null && cluster is null)
             throw new SettingsException("An application's new cluster needs a new name, so that the old members cannot join it; give --cluster-id.");
-        if (server is not null && cluster is not null)
+        if (serverIdentity is not null && cluster is not null)
             throw new SettingsException("A server generates its new cluster ID; remove --cluster-id.");
-        if (server is not null && EtcdFilesCheck.MayBeNewer(data, null))
+        if (serverIdentity is not null && EtcdFileChangeDetector.MayBeNewerThanStore(dataDirectory, null))
         {
-            throw new IOException($"The etcd files in {data} are newer than the RaftKv store there. To import them and force a new cluster, start "
+            throw new IOException(
+                $"The etcd files in {dataDirectory} are newer than the RaftKv store there. To import them and force a new cluster, start "
                 + "raftkv serve --force-new-cluster on that directory.");
         }
     }

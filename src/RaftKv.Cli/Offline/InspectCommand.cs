@@ -12,20 +12,20 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv inspect</c>: summarizes a member's log and store.</summary>
 internal static class InspectCommand
 {
-    public static Command Create(ToolOutput output, BackupKeyFiles keys)
+    public static Command Create(ToolOutput output, BackupKeyFileOptions keys)
     {
-        Option<string> directory = MemberFiles.Option();
-        Option<string?> logs = LogFolder.Option();
+        Option<string> directory = OfflineMemberFiles.DataDirOption();
+        Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
         Option<string> format = ToolOutput.FormatOption();
-        Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, logs, format };
+        Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, walDirOption, format };
         command.SetAction(parsed =>
         {
-            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
+            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
             JsonObject summary = files.Stores is [var only] ? Describe(only.Files, []) : new JsonObject
             {
                 ["stores"] = new JsonArray([.. files.Stores.Select(store => Describe(store.Files, new JsonObject { ["folder"] = store.Name }))]),
             };
-            if (files.OpenLog(parsed.GetValue(logs)) is { } segments)
+            if (files.OpenLog(parsed.GetValue(walDirOption)) is { } segments)
             {
                 WalVerification log = WalInspector.Verify(segments);
                 summary["log"] = new JsonArray(

@@ -11,9 +11,9 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv salvage</c>: copies the readable data out of a damaged store.</summary>
 internal static class SalvageCommand
 {
-    public static Command Create(ToolOutput output, BackupKeyFiles keys)
+    public static Command Create(ToolOutput output, BackupKeyFileOptions keys)
     {
-        Option<string> directory = MemberFiles.Option();
+        Option<string> directory = OfflineMemberFiles.DataDirOption();
         Option<string> target = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
         Option<string> format = ToolOutput.FormatOption();
         Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
@@ -22,14 +22,14 @@ internal static class SalvageCommand
         };
         command.SetAction(parsed =>
         {
-            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed), allowPartial: true);
+            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed), allowPartial: true);
             IStorageDirectory store = files.RequireStore();
             using IStorageDirectory copy = OsDirectory.Open(parsed.GetValue(target)!);
             if (copy.Exists(MvccStore.FileName))
                 throw new IOException($"{copy.Path} already holds a store; specify another folder.");
-            StoreSalvageReport report = StoreSalvage.Copy(store, copy, progress => output.Progress("copying", progress.Done, progress.Total));
+            StoreSalvageReport report = StoreSalvage.Copy(store, copy, progress => output.ShowProgress("copying", progress.Done, progress.Total));
             List<string> losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMeta(store, loss)).Select(Describe)];
-            if (files.Damage is { } damage)
+            if (files.DamageReason is { } damage)
                 losses.Insert(0, $"The rest of {files.Path} was not read: {damage}");
             output.Write(parsed.GetValue(format)!, new JsonObject
             {

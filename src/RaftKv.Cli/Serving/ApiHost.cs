@@ -23,12 +23,12 @@ internal static class ApiHost
     private const string ConsolePath = "/console";
 
     public static WebApplication Build(
-        ServerSettings settings, KeyValueStore store, IReadOnlyList<EtcdMember> initialMembers, ClientPorts ports, ILoggerFactory loggers)
+        ServerSettings settings, KeyValueStore store, IReadOnlyList<EtcdMember> initialMembers, ClientPortBinder ports, ILoggerFactory loggers)
     {
         // The empty builder ignores ASP.NET Core's own files and variables, so only the flags configure the server.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore();
-        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new BlockPool(Math.Min(store.Memory.BudgetBytes / 6, 32 << 20)));
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new ConnectionBufferPool(Math.Min(store.Memory.BudgetBytes / 6, 32 << 20)));
         builder.Services.AddSingleton(loggers);
         builder.Services.AddSingleton(store);
         builder.Services.AddEtcdApi(api =>
@@ -47,9 +47,9 @@ internal static class ApiHost
         builder.WebHost.ConfigureKestrel(ports.Listen);
         WebApplication app = builder.Build();
         store.Diagnostics.ServerNameOf = app.Services.GetRequiredService<MemberRegistry>().NameOf;
-        DirectCalls direct = app.Services.GetRequiredService<DirectCalls>();
-        app.Use(next => http => ClientPorts.ServesGrpc(http) ? direct.ServeAsync(http, next) : next(http)).UseRouting();
-        ports.Restrict(app);
+        GrpcFastPathMiddleware fastPath = app.Services.GetRequiredService<GrpcFastPathMiddleware>();
+        app.Use(next => http => ClientPortBinder.ServesGrpc(http) ? fastPath.ServeAsync(http, next) : next(http)).UseRouting();
+        ports.UseTrafficFilter(app);
         app.MapEtcdApi();
         if (settings.ServesConsole)
         {
@@ -61,7 +61,7 @@ internal static class ApiHost
     }
 
     /// <summary>Filters out ASP.NET Core's own log messages that operators do not need.</summary>
-    public static void Filter(ILoggingBuilder logging) => logging.SetMinimumLevel(LogLevel.Trace)
+    public static void AddLogFilters(ILoggingBuilder logging) => logging.SetMinimumLevel(LogLevel.Trace)
         .AddFilter("Microsoft", LogLevel.Warning)
         // Server reports a failed start itself, in one line.
         .AddFilter("Microsoft.Extensions.Hosting", LogLevel.None)

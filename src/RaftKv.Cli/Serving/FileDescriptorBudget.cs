@@ -9,7 +9,7 @@ internal static class FileDescriptorBudget
     private const string ProcLimitsPath = "/proc/self/limits";
 
     // Reserved for data files, peer connections, and files that the runtime loads later.
-    private const int Reserved = 150;
+    private const int ReservedDescriptors = 150;
 
     /// <summary>Returns the maximum number of client connections. It is unlimited if the descriptor limit is unknown.</summary>
     public static int MaxClientConnections()
@@ -19,7 +19,7 @@ internal static class FileDescriptorBudget
         string? line = File.ReadLines(ProcLimitsPath).FirstOrDefault(limit => limit.StartsWith("Max open files", StringComparison.Ordinal));
         return int.TryParse(
             line?.Split(' ', StringSplitOptions.RemoveEmptyEntries).ElementAtOrDefault(3), CultureInfo.InvariantCulture, out int maxFiles)
-            ? Math.Max(0, maxFiles - Reserved - Directory.EnumerateFileSystemEntries(ProcFdPath).Count())
+            ? Math.Max(0, maxFiles - ReservedDescriptors - Directory.EnumerateFileSystemEntries(ProcFdPath).Count())
             : int.MaxValue;
     }
 }

@@ -18,13 +18,13 @@ internal static class HelpText
 
 
             """);
-        foreach (Flag flag in FlagTable.Effective)
+        foreach (FlagDefinition flag in FlagTable.SupportedFlags)
         {
             text.Append("  --").AppendJoin(", --", flag.Names).Append(" '").Append(flag.Default).Append("'\n");
             text.Append("      ").Append(flag.Help).Append('\n');
         }
         text.Append("\nAccepted without effect:\n");
-        foreach (IGrouping<string, Flag> group in FlagTable.WithoutEffect.GroupBy(flag => flag.Help))
+        foreach (IGrouping<string, FlagDefinition> group in FlagTable.IgnoredFlags.GroupBy(flag => flag.Help))
             text.Append("  --").AppendJoin(", --", group.Select(flag => flag.Name)).Append("\n      ").Append(group.Key).Append('\n');
         return text.ToString();
     }

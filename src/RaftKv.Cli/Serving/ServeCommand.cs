@@ -20,11 +20,11 @@ internal static class ServeCommand
             environment.Output.Write(HelpText.Text);
             return 0;
         }
-        JsonLog log = new(LogLevel.Information, [environment.Errors], environment.Errors);
+        JsonLogger log = new(LogLevel.Information, [environment.Errors], environment.Errors);
         try
         {
             FlagValues values = SettingsReader.Read(args, environment.Variables);
-            log = LogOutputs.Open(values, environment);
+            log = JsonLoggerFactory.Open(values, environment);
             ServerSettings settings = new(values) { RequestTimeout = environment.ServerRequestTimeout };
             return await new Server(settings, log, environment.Stop).RunAsync().ConfigureAwait(false);
         }

@@ -15,7 +15,7 @@ using RaftKv.Node.Transport;
 namespace RaftKv.Cli;
 
 /// <summary>Runs one member and its API, from startup to shutdown.</summary>
-internal sealed class Server(ServerSettings settings, JsonLog log, CancellationToken stop)
+internal sealed class Server(ServerSettings settings, JsonLogger log, CancellationToken stop)
 {
     /// <returns>The process's exit code.</returns>
     public async Task<int> RunAsync()
@@ -24,17 +24,17 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         {
             // Validate the cluster flags first, so that a rejected first start leaves no directory behind.
             if (!Directory.Exists(settings.DataDirectory))
-                _ = settings.Cluster;
-            PrivateFiles.CreateDirectory(settings.DataDirectory);
-            using LibraryLog library = new(log, TimeProvider.System);
-            using ILoggerFactory loggers = LoggerFactory.Create(logging => ApiHost.Filter(logging.AddProvider(library)));
+                _ = settings.InitialCluster;
+            OwnerOnlyFiles.CreateDirectory(settings.DataDirectory);
+            using LibraryLoggerProvider loggerProvider = new(log, TimeProvider.System);
+            using ILoggerFactory loggers = LoggerFactory.Create(logging => ApiHost.AddLogFilters(logging.AddProvider(loggerProvider)));
             using IDisposable? tracing = settings.Tracing?.Start();
             LogStartup();
             ICertificateSource? certificates = settings.Tls.ForPeers(settings.Peers, loggers.CreateLogger<PemCertificateSource>());
             EtcdTls? clientTls = settings.Tls.ForClients();
-            ClientPorts ports = new(settings, clientTls);
-            await new DirectoryTakeover(settings, certificates, log).RunAsync().ConfigureAwait(false);
-            MemberIdentity identity = await IdentityResolver.ResolveAsync(settings, certificates).ConfigureAwait(false);
+            ClientPortBinder ports = new(settings, clientTls);
+            await new EtcdDirectoryImporter(settings, certificates, log).RunAsync().ConfigureAwait(false);
+            MemberIdentity identity = await MemberIdentityResolver.ResolveAsync(settings, certificates).ConfigureAwait(false);
             IReadOnlyList<EtcdMember> initialMembers = settings.InitialMembers(identity);
             foreach (EtcdMember initialMember in initialMembers.Where(
                 initialMember => identity.FounderUrls is not null || initialMember.Id > long.MaxValue))
@@ -46,12 +46,12 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             // Use the store's peer URLs before the initial ones, because an initial member's URL may have switched to TLS since the bootstrap.
             settings.Peers.Attach(store);
             settings.Peers.AddFallbacks(initialMembers);
-            await library.AttachAsync(store).ConfigureAwait(false);
+            await loggerProvider.AttachAsync(store).ConfigureAwait(false);
             store.Diagnostics.NameOf = log.MemberIds.Format;
             if (clientTls is not null)
                 store.Diagnostics.AddCertificates("clients", () => ReadCertificates(clientTls));
             await using WebApplication app = ApiHost.Build(settings, store, initialMembers, ports, loggers);
-            return await ServeAsync(store, app, library).ConfigureAwait(false);
+            return await ServeAsync(store, app, loggerProvider).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
@@ -81,7 +81,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
 
     private void WarnWalDirUnused()
     {
-        string remedy = LogFolder.GetPath(settings.DataDirectory, settings.LogDirectory) is { } folder
+        string remedy = WalDirectoryLocator.GetPath(settings.DataDirectory, settings.LogDirectory) is { } folder
             ? $"to move it there, create the folder {folder} and restart the server"
             : "specify a directory outside the member's own files";
         log.Warn($"the log stays in the data directory although --wal-dir is given; {remedy}", ("wal-dir", settings.LogDirectory!));
@@ -89,28 +89,28 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
 
     private void LogStartup()
     {
-        log.Info("starting an etcd server", ("etcd-version", settings.Version), ("raftkv-version", VersionText.Product),
+        log.Info("starting an etcd server", ("etcd-version", settings.Version), ("raftkv-version", VersionText.ProductVersion),
             ("name", settings.Name), ("data-dir", settings.DataDirectory));
         foreach ((string flag, int used) in settings.ClampedFlags)
             log.Warn($"--{flag} is above this server's limit; requests beyond the limit are refused", ("limit", used));
         if (settings.BackupFolderInDataDirectory is { } folder)
             log.Warn("--backup-folder is inside the data directory, and is lost with it; use another disk or a bucket", ("backup-folder", folder));
-        string[] ignoredSettings = [.. settings.WithoutEffect.GroupBy(setting => setting.Reason, setting => setting.Name)
+        string[] ignoredSettings = [.. settings.IgnoredSettings.GroupBy(setting => setting.Reason, setting => setting.Name)
             .Select(group => $"{string.Join(", ", group)}: {group.Key}")];
         if (ignoredSettings.Length > 0)
             log.Warn("these settings have no effect", ("settings", ignoredSettings));
     }
 
     // Probes and metrics are served from the start, because a member that is waiting for the others is still alive.
-    private async Task<int> ServeAsync(KeyValueStore store, WebApplication app, LibraryLog library)
+    private async Task<int> ServeAsync(KeyValueStore store, WebApplication app, LibraryLoggerProvider loggerProvider)
     {
         IHostApplicationLifetime lifetime = app.Services.GetRequiredService<IHostApplicationLifetime>();
-        using PosixSignals signals = new(signal =>
+        using ShutdownSignalHandler signals = new(signal =>
         {
             log.Info("received signal; shutting down", ("signal", signal));
             lifetime.StopApplication();
         });
-        using CancellationTokenRegistration stopped = stop.Register(lifetime.StopApplication);
+        using CancellationTokenRegistration stopRegistration = stop.Register(lifetime.StopApplication);
         try
         {
             await app.StartAsync().ConfigureAwait(false);
@@ -120,18 +120,18 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             return 0;
         }
         log.Info("now serving peer/client/metrics", ("local-member-id", store.Status.NodeId));
-        foreach (ClientListener listener in settings.Listeners.Where(listener => listener.Traffic == ClientListener.Metrics))
+        foreach (ClientListenAddress listener in settings.Listeners.Where(listener => listener.TrafficKind == ClientListenAddress.Metrics))
             log.Info("serving metrics", ("address", listener.Address));
         Task shutdown = Task.WhenAny(Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lifetime.ApplicationStopping), store.Completion);
         Task serving = app.WaitUntilEtcdApiServesAsync();
         if (await Task.WhenAny(serving, shutdown).ConfigureAwait(false) == serving && serving.IsCompletedSuccessfully)
         {
-            await library.LoadMemberIdsAsync().ConfigureAwait(false);
+            await loggerProvider.LoadMemberIdsAsync().ConfigureAwait(false);
             await ReportWhenReadyAsync(store, shutdown).ConfigureAwait(false);
         }
         await shutdown.ConfigureAwait(false);
         bool hasFailed = store.Completion.IsFaulted;
-        SystemdNotification.Send("STOPPING=1");
+        SystemdNotifier.Send("STOPPING=1");
         // Members that stop together then keep their quorum until all have drained and the last backup is saved.
         _ = store.PrepareStopAsync(ApiHost.ShutdownTimeout);
         using (CancellationTokenSource timeout = new(ApiHost.ShutdownTimeout, TimeProvider.System))
@@ -157,12 +157,12 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         log.Info("published local member to cluster through raft", ("local-member-id", store.Status.NodeId));
         log.Info("enabled capabilities for version", ("cluster-version", Version.Parse(settings.Version).ToString(2)));
         log.Info("ready to serve client requests");
-        foreach (ClientListener listener in settings.Listeners.Where(listener => listener.Traffic != ClientListener.Metrics))
+        foreach (ClientListenAddress listener in settings.Listeners.Where(listener => listener.TrafficKind != ClientListenAddress.Metrics))
         {
             log.Info(listener.IsSecure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
-                ("traffic", listener.Traffic), ("address", listener.Address));
+                ("traffic", listener.TrafficKind), ("address", listener.Address));
         }
-        SystemdNotification.Send("READY=1");
+        SystemdNotifier.Send("READY=1");
     }
 
     // A removed member exits with 0, so that a systemd unit with Restart=on-failure does not restart it in a loop.

@@ -9,36 +9,36 @@ internal sealed class InitialClusterFlags
     private InitialClusterFlags(EtcdMember self, IReadOnlyList<EtcdMember> all)
     {
         Self = self;
-        All = all;
+        Members = all;
     }
 
     public EtcdMember Self { get; }
 
-    public IReadOnlyList<EtcdMember> All { get; }
+    public IReadOnlyList<EtcdMember> Members { get; }
 
     /// <exception cref="SettingsException">The flags contradict each other, or ask for discovery.</exception>
     public static InitialClusterFlags Read(FlagValues values)
     {
-        RequireNoOtherSource(values);
-        string name = values.Text("name");
-        string[] ownUrls = AdvertisedUrls.ForPeers(values);
+        RejectOtherMemberSources(values);
+        string name = values.GetText("name");
+        string[] ownUrls = AdvertisedUrlResolver.ForPeers(values);
         if (ownUrls.Length == 0)
             throw new SettingsException("--initial-advertise-peer-urls is empty; give an address, or remove the flag");
-        bool isSingleMember = !values.IsSet("initial-cluster") || values.Text("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
+        bool isSingleMember = !values.IsSet("initial-cluster") || values.GetText("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
         Dictionary<string, SortedSet<string>> cluster = isSingleMember
             ? new() { [name] = new SortedSet<string>(ownUrls, StringComparer.Ordinal) }
-            : Parse(values.Text("initial-cluster"), allowsUnnamed: values.Text("initial-cluster-state") == "existing");
-        if (!cluster.TryGetValue(name, out SortedSet<string>? listed))
+            : Parse(values.GetText("initial-cluster"), allowsUnnamed: values.GetText("initial-cluster-state") == "existing");
+        if (!cluster.TryGetValue(name, out SortedSet<string>? listedUrls))
             throw new SettingsException($"couldn't find local name \"{name}\" in the initial cluster configuration");
         if (cluster.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } duplicate)
             throw new SettingsException($"--initial-cluster has the duplicate url {duplicate}; give each member a unique address");
         // A joining member is not checked, because its address was recorded when it was added.
-        bool keepsDefault = !values.IsSet("initial-advertise-peer-urls") && listed.SetEquals([FlagTable.DefaultPeerUrls]);
-        if (values.Text("initial-cluster-state") != "existing" && !keepsDefault)
-            RequireMatchingUrls(name, listed, ownUrls);
-        string token = values.Text("initial-cluster-token");
-        EtcdMember[] all = [.. cluster.Select(member => Describe([.. member.Value], token))];
-        return new InitialClusterFlags(all.First(member => member.PeerUrls.SequenceEqual(listed)), all);
+        bool keepsDefault = !values.IsSet("initial-advertise-peer-urls") && listedUrls.SetEquals([FlagTable.DefaultPeerUrls]);
+        if (values.GetText("initial-cluster-state") != "existing" && !keepsDefault)
+            RequireMatchingUrls(name, listedUrls, ownUrls);
+        string token = values.GetText("initial-cluster-token");
+        EtcdMember[] all = [.. cluster.Select(member => CreateMember([.. member.Value], token))];
+        return new InitialClusterFlags(all.First(member => member.PeerUrls.SequenceEqual(listedUrls)), all);
     }
 
     /// <summary>Reads members with their addresses, written as <c>name=url,name=url</c>.</summary>
@@ -51,7 +51,7 @@ internal sealed class InitialClusterFlags
         foreach (string part in text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             int separator = part.IndexOf('=', StringComparison.Ordinal);
-            if (separator < (allowsUnnamed ? 0 : 1) || separator == part.Length - 1 || UrlList.Validate(part[(separator + 1)..]) is not null)
+            if (separator < (allowsUnnamed ? 0 : 1) || separator == part.Length - 1 || EtcdUrlParser.Validate(part[(separator + 1)..]) is not null)
                 throw new SettingsException($"error setting up initial cluster: \"{part}\" is not of the form name=http://host:port");
             string name = separator > 0 ? part[..separator] : part;
             if (!cluster.TryGetValue(name, out SortedSet<string>? urls))
@@ -62,35 +62,35 @@ internal sealed class InitialClusterFlags
     }
 
     // Rejects other sources of the initial members, such as discovery. If they were ignored, each member would bootstrap a cluster of its own.
-    private static void RequireNoOtherSource(FlagValues values)
+    private static void RejectOtherMemberSources(FlagValues values)
     {
-        if (FlagTable.Discovery().FirstOrDefault(flag => values.Text(flag.Name).Length > 0) is { } discoveryFlag)
+        if (FlagTable.DiscoveryFlags().FirstOrDefault(flag => values.GetText(flag.Name).Length > 0) is { } discoveryFlag)
             throw new SettingsException($"--{discoveryFlag.Name} is not supported by this server; list the members in --initial-cluster");
-        if (values.File is null || values.IsSet("initial-cluster"))
+        if (values.ConfigFilePath is null || values.IsSet("initial-cluster"))
             return;
-        static string Letters(string name) => string.Concat(name.Where(char.IsLetter)).ToUpperInvariant();
-        foreach (string intended in FlagTable.Discovery().Select(flag => flag.Name).Append("discovery-config").Append("initial-cluster"))
+        static string Normalize(string name) => string.Concat(name.Where(char.IsLetter)).ToUpperInvariant();
+        foreach (string intended in FlagTable.DiscoveryFlags().Select(flag => flag.Name).Append("discovery-config").Append("initial-cluster"))
         {
             if (values.Ignored.Find(other =>
-                Letters(other.Name) == Letters(intended) || other.Name == Flag.Variable(intended)) is ({ } name, var reason))
+                Normalize(other.Name) == Normalize(intended) || other.Name == FlagDefinition.ToVariableName(intended)) is ({ } name, var reason))
             {
                 throw new SettingsException(
                     $"{name} would be ignored ({reason}), so the server could bootstrap a cluster with the wrong members; set initial-cluster in "
-                    + $"{values.File}");
+                    + $"{values.ConfigFilePath}");
             }
         }
     }
 
     // Compares the URLs by resolved address, because one flag may use a host name and the other an IP address. A name may have several addresses.
-    private static void RequireMatchingUrls(string name, IEnumerable<string> listed, string[] ownUrls)
+    private static void RequireMatchingUrls(string name, IEnumerable<string> listedUrls, string[] ownUrls)
     {
-        Dictionary<string, EndPoint[]> addresses = listed.Union(ownUrls).ToDictionary(url => url, ResolveAddresses);
+        Dictionary<string, EndPoint[]> addresses = listedUrls.Union(ownUrls).ToDictionary(url => url, ResolveAddresses);
         bool IsAmong(string url, IEnumerable<string> others) => others.Any(other => addresses[other].Intersect(addresses[url]).Any());
-        string missing = string.Join(',', listed.Where(url => !IsAmong(url, ownUrls)).Select(url => $"{name}={url}"));
-        if (missing.Length == 0 && ownUrls.All(url => IsAmong(url, listed)))
+        string missing = string.Join(',', listedUrls.Where(url => !IsAmong(url, ownUrls)).Select(url => $"{name}={url}"));
+        if (missing.Length == 0 && ownUrls.All(url => IsAmong(url, listedUrls)))
             return;
         string all = string.Join(',', ownUrls);
-        string entries = string.Join(',', listed.Select(url => $"{name}={url}"));
+        string entries = string.Join(',', listedUrls.Select(url => $"{name}={url}"));
         throw new SettingsException(missing.Length > 0
             ? $"--initial-cluster has {missing} but missing from --initial-advertise-peer-urls={all}"
             : $"--initial-advertise-peer-urls has {all} but missing from --initial-cluster={entries}");
@@ -98,7 +98,7 @@ internal sealed class InitialClusterFlags
 
     private static EndPoint[] ResolveAddresses(string url)
     {
-        EndPoint endPoint = UrlList.ToDialAddress(url);
+        EndPoint endPoint = EtcdUrlParser.ToDialAddress(url);
         if (endPoint is not DnsEndPoint dnsEndPoint)
             return [endPoint];
         try
@@ -112,6 +112,6 @@ internal sealed class InitialClusterFlags
         }
     }
 
-    private static EtcdMember Describe(string[] peerUrls, string token) =>
+    private static EtcdMember CreateMember(string[] peerUrls, string token) =>
         new() { Id = EtcdIds.Member(peerUrls, token), PeerUrls = peerUrls };
 }

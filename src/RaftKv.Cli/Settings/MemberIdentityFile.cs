@@ -8,13 +8,13 @@ namespace RaftKv.Cli.Settings;
 [JsonSerializable(typeof(MemberIdentity))]
 internal sealed partial class MemberIdentityFile : JsonSerializerContext
 {
-    public const string Name = DataLayout.IdentityName;
+    public const string Name = DataDirectoryLayout.IdentityFileName;
 
     /// <summary>Reads the identity. Returns null before the first start.</summary>
     /// <exception cref="IOException">The file is damaged.</exception>
     public static MemberIdentity? Read(string dataDirectory)
     {
-        string path = DataLayout.Identity(dataDirectory);
+        string path = DataDirectoryLayout.IdentityPath(dataDirectory);
         if (!File.Exists(path))
             return null;
         try
@@ -30,12 +30,12 @@ internal sealed partial class MemberIdentityFile : JsonSerializerContext
 
     /// <summary>Writes the identity atomically.</summary>
     public static void Write(string dataDirectory, MemberIdentity identity) =>
-        WriteInto(Path.GetDirectoryName(DataLayout.Identity(dataDirectory))!, identity);
+        WriteInto(Path.GetDirectoryName(DataDirectoryLayout.IdentityPath(dataDirectory))!, identity);
 
     /// <summary>Writes the identity atomically into a given store directory, such as one that is still being staged.</summary>
     public static void WriteInto(string store, MemberIdentity identity)
     {
-        PrivateFiles.CreateDirectory(store);
-        PrivateFiles.Write(Path.Combine(store, Name), JsonSerializer.SerializeToUtf8Bytes(identity, Default.MemberIdentity));
+        OwnerOnlyFiles.CreateDirectory(store);
+        OwnerOnlyFiles.Write(Path.Combine(store, Name), JsonSerializer.SerializeToUtf8Bytes(identity, Default.MemberIdentity));
     }
 }

@@ -11,16 +11,16 @@ internal sealed class ServerSettings
 {
     private const long QuotaBytesMax = long.MaxValue / 2;
 
-    private static readonly Dictionary<string, (int Min, int Max)> Limits = new()
+    private static readonly Dictionary<string, (int Min, int Max)> FlagRanges = new()
     {
-        ["max-txn-ops"] = (1, StoreLimits.TransactionOperationsMax),
-        ["max-request-bytes"] = (StoreLimits.RequestBytesMin, StoreLimits.RequestBytesMax),
+        ["max-txn-ops"] = (1, StoreOptionLimits.TransactionOperationsMax),
+        ["max-request-bytes"] = (StoreOptionLimits.RequestBytesMin, StoreOptionLimits.RequestBytesMax),
     };
 
-    private static readonly string[] Folders = ["data-dir", "wal-dir"];
+    private static readonly string[] DirectoryFlags = ["data-dir", "wal-dir"];
 
     private readonly FlagValues _values;
-    private readonly HistorySettings _history;
+    private readonly AutoCompactionSettings _autoCompaction;
     private readonly BackupOptions? _backup;
     private readonly RestoreOptions? _restore;
     private readonly (string? Current, string? Previous) _backupKeys;
@@ -29,23 +29,23 @@ internal sealed class ServerSettings
     public ServerSettings(FlagValues values)
     {
         _values = values;
-        Check();
+        Validate();
         Version = ReadVersion(values);
-        _history = HistorySettings.Read(values);
-        _backup = BackupFlags.Read<BackupOptions>(values, "backup-folder");
-        (_restore, _backupKeys) = (BackupFlags.Read<RestoreOptions>(values, "restore-folder"), BackupKeyFiles.Read(values));
+        _autoCompaction = AutoCompactionSettings.Read(values);
+        _backup = BackupFlagReader.Read<BackupOptions>(values, "backup-folder");
+        (_restore, _backupKeys) = (BackupFlagReader.Read<RestoreOptions>(values, "restore-folder"), BackupKeyFileOptions.Read(values));
         DataDirectory = ReadDataDirectory(values);
-        Listeners = ClientListener.Read(values);
+        Listeners = ClientListenAddress.Read(values);
         Tls = new TlsSettings(values, DataDirectory);
         Tracing = TracingSettings.Read(values);
-        Peers = new PeerUrls(values);
+        Peers = new PeerUrlResolver(values);
     }
 
     /// <summary>The cluster to bootstrap or join. Use it only at a member's first start, because these flags may be stale later.</summary>
     /// <exception cref="SettingsException">The flags do not describe a valid cluster.</exception>
-    public InitialClusterFlags Cluster => field ??= InitialClusterFlags.Read(_values);
+    public InitialClusterFlags InitialCluster => field ??= InitialClusterFlags.Read(_values);
 
-    public string Name => _values.Text("name");
+    public string Name => _values.GetText("name");
 
     public string DataDirectory { get; }
 
@@ -56,27 +56,28 @@ internal sealed class ServerSettings
     public TracingSettings? Tracing { get; }
 
     /// <summary>The maximum number of concurrent calls on one connection.</summary>
-    public int StreamsMax => _values.Number("max-concurrent-streams") is > 0 and < int.MaxValue and var limit ? (int)limit : int.MaxValue;
+    public int StreamsMax => _values.GetNumber("max-concurrent-streams") is > 0 and < int.MaxValue and var limit ? (int)limit : int.MaxValue;
 
     /// <summary>Whether other processes may listen at the ports for clients too.</summary>
-    public bool SharesPorts => _values.Switch("socket-reuse-port");
+    public bool SharesPorts => _values.GetBool("socket-reuse-port");
 
-    public IReadOnlyList<ClientListener> Listeners { get; }
+    public IReadOnlyList<ClientListenAddress> Listeners { get; }
 
     public TlsSettings Tls { get; }
 
     /// <summary>The names by which HTTP without TLS may reach the server; empty for any.</summary>
-    public string[] AllowedHosts => _values.AllowList("host-whitelist");
+    public string[] AllowedHosts => _values.GetAllowList("host-whitelist");
 
     /// <summary>The idle time before a client is pinged, and the timeout for its response. Null if pings are disabled.</summary>
     public (TimeSpan Interval, TimeSpan Timeout)? KeepAlive =>
-        _values.Duration("grpc-keepalive-interval") is { Ticks: > 0 } interval && _values.Duration("grpc-keepalive-timeout") is { Ticks: > 0 } timeout
+        _values.GetDuration("grpc-keepalive-interval") is { Ticks: > 0 } interval
+            && _values.GetDuration("grpc-keepalive-timeout") is { Ticks: > 0 } timeout
             ? (interval, timeout)
             : null;
 
-    public PeerUrls Peers { get; }
+    public PeerUrlResolver Peers { get; }
 
-    public TimeSpan ElectionTimeout => TimeSpan.FromMilliseconds(_values.Number("election-timeout"));
+    public TimeSpan ElectionTimeout => TimeSpan.FromMilliseconds(_values.GetNumber("election-timeout"));
 
     /// <summary>The request timeout, or null to derive it from the election timeout.</summary>
     public TimeSpan? RequestTimeout { get; init; }
@@ -88,56 +89,56 @@ internal sealed class ServerSettings
     /// precaution.
     /// </summary>
     public IEnumerable<(string Flag, int Used)> ClampedFlags =>
-        Limits.Where(limit => _values.Number(limit.Key) > limit.Value.Max).Select(limit => (limit.Key, limit.Value.Max));
+        FlagRanges.Where(limit => _values.GetNumber(limit.Key) > limit.Value.Max).Select(limit => (limit.Key, limit.Value.Max));
 
     /// <summary>The settings that have no effect, each with the reason.</summary>
-    public IEnumerable<(string Name, string Reason)> WithoutEffect =>
+    public IEnumerable<(string Name, string Reason)> IgnoredSettings =>
     [
-        .. FlagTable.WithoutEffect.Where(flag => _values.Text(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
+        .. FlagTable.IgnoredFlags.Where(flag => _values.GetText(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
         .. _values.Ignored,
-        .. Tls.Unenforced,
+        .. Tls.UnenforcedRestrictions,
         .. IgnoredValues(),
     ];
 
     /// <summary>The backup folder if it is inside the data directory, and so is lost with it; else null.</summary>
     public string? BackupFolderInDataDirectory =>
-        BucketUrl.PathOrNull(_backup?.Folder) is { } folder && PathText.IsInside(folder, DataDirectory) ? folder : null;
+        BucketUrl.PathOrNull(_backup?.Folder) is { } folder && LocalPathValidator.IsInside(folder, DataDirectory) ? folder : null;
 
     /// <summary>Where the store is, within the data directory.</summary>
-    public string StoreDirectory => Directories.DataLayout.Store(DataDirectory);
+    public string StoreDirectory => Directories.DataDirectoryLayout.StorePath(DataDirectory);
 
     /// <summary>The value of <c>--wal-dir</c>, or null. It locates both this server's log and the log of an etcd that is taken over.</summary>
-    public string? LogDirectory => _values.Path("wal-dir");
+    public string? LogDirectory => _values.GetTextOrNull("wal-dir");
 
     /// <summary>The shortest time for which a lease is granted.</summary>
     public TimeSpan LeaseTimeMin => TimeSpan.FromSeconds(Math.Ceiling(1.5 * ElectionTimeout.TotalSeconds));
 
     /// <summary>Whether to turn this member's data into a one-member cluster.</summary>
-    public bool ForcesNewCluster => _values.Switch("force-new-cluster");
+    public bool ForcesNewCluster => _values.GetBool("force-new-cluster");
 
     /// <summary>Whether the member was added to a cluster that exists.</summary>
-    public bool JoinsExisting => _values.Text("initial-cluster-state") == "existing";
+    public bool JoinsExisting => _values.GetText("initial-cluster-state") == "existing";
 
     /// <summary>Whether a new format becomes active as soon as all members support it.</summary>
-    public bool ActivatesFormats => _values.Switch("activate-formats");
+    public bool ActivatesFormats => _values.GetBool("activate-formats");
 
     /// <summary>The store size at which puts are rejected. A negative value means no quota.</summary>
-    public long QuotaBytes => _values.Number("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
+    public long QuotaBytes => _values.GetNumber("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
 
     /// <summary>Creates the store's options.</summary>
     public KeyValueStoreOptions CreateStoreOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) =>
-        OptionFlags<KeyValueStoreOptions>.Apply(DerivedOptions(identity, certificates, loggers), _values);
+        OptionsFlagBinder<KeyValueStoreOptions>.Apply(DerivedOptions(identity, certificates, loggers), _values);
 
     // The options that are converted from flags of etcd, or are fixed for a server.
     private KeyValueStoreOptions DerivedOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) => new()
     {
         DataDirectory = StoreDirectory,
-        LogDirectory = Directories.LogFolder.ForStart(DataDirectory, LogDirectory),
-        RollbackCopies = () => Directories.RollbackCopies.Describe(DataDirectory, LogDirectory),
+        LogDirectory = Directories.WalDirectoryLocator.GetStartupPath(DataDirectory, LogDirectory),
+        DescribeRollbackCopies = () => Directories.RollbackCopyFinder.Describe(DataDirectory, LogDirectory),
         ClusterId = identity.StoreName,
         NodeId = new NodeId(identity.NodeId),
-        Listen = Peers.Listen[0],
-        AlsoListen = [.. Peers.Listen.Skip(1)],
+        Listen = Peers.ListenAddresses[0],
+        AlsoListen = [.. Peers.ListenAddresses.Skip(1)],
         AlternativeAddresses = Peers.AlternativesTo,
         Members = identity.Addresses(),
         JoinsExisting = identity.Joined,
@@ -148,16 +149,16 @@ internal sealed class ServerSettings
         TransactionOperationsMax = ClampToLimit("max-txn-ops"),
         MemoryBytesMax = Math.Max(
             new KeyValueStoreOptions().MemoryBytesMax,
-            2 * MemoryMinimum.Bytes(RequestBytesMax, Math.Max(identity.Founders.Count, _values.List("initial-cluster").Length))),
+            2 * MinimumMemoryCalculator.RequiredBytes(RequestBytesMax, Math.Max(identity.Founders.Count, _values.GetList("initial-cluster").Length))),
         LoggerFactory = loggers,
-        HistoryRevisionsMax = _history.Revisions,
-        HistoryTimeMax = _history.Time,
-        CompactionInterval = _history.Interval,
+        HistoryRevisionsMax = _autoCompaction.RetainedRevisions,
+        HistoryTimeMax = _autoCompaction.RetentionTime,
+        CompactionInterval = _autoCompaction.Interval,
         // Puts are rejected at the quota. The store's reserve for deletions and compaction is added on top.
-        StoreBytesMax = QuotaBytes is < 0 or > QuotaBytesMax ? 0 : Math.Max(StoreLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
+        StoreBytesMax = QuotaBytes is < 0 or > QuotaBytesMax ? 0 : Math.Max(StoreOptionLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
         AlarmsStay = true,
         // A new cluster has nothing to roll back to, and cannot serve the etcd API in the first format.
-        ActivatesFormats = ActivatesFormats || !(identity.Joined || Directories.DataLayout.IsStore(StoreDirectory)),
+        ActivatesFormats = ActivatesFormats || !(identity.Joined || Directories.DataDirectoryLayout.IsStore(StoreDirectory)),
         Backup = _backup,
         Restore = _restore,
         BackupEncryptionKey = _backupKeys.Current,
@@ -167,7 +168,7 @@ internal sealed class ServerSettings
     };
 
     /// <summary>Whether the web console is enabled.</summary>
-    public bool ServesConsole => _values.Switch("enable-console");
+    public bool ServesConsole => _values.GetBool("enable-console");
 
     /// <summary>
     /// Returns the initial members for the etcd API. The list is empty for a member that joined, which reads the members from the store.
@@ -179,7 +180,9 @@ internal sealed class ServerSettings
         try
         {
             // The identity file has no URLs. Use the flags instead, if they still describe the same initial members.
-            return Cluster.All.Select(member => member.NodeId.Value).ToHashSet().SetEquals(identity.Founders.Keys) ? Cluster.All : identity.Members();
+            return InitialCluster.Members.Select(member => member.NodeId.Value).ToHashSet().SetEquals(identity.Founders.Keys)
+                ? InitialCluster.Members
+                : identity.Members();
         }
         catch (SettingsException)
         {
@@ -196,36 +199,36 @@ internal sealed class ServerSettings
         api.Version = Version;
         api.WaitsForCluster = true;
         api.RequestBytesMax = RequestBytesMax;
-        api.ServesJson = _values.Switch("enable-grpc-gateway");
-        if (_values.Duration("watch-progress-notify-interval") is { Ticks: > 0 } progress)
+        api.ServesJson = _values.GetBool("enable-grpc-gateway");
+        if (_values.GetDuration("watch-progress-notify-interval") is { Ticks: > 0 } progress)
             api.WatchProgressInterval = TimeSpan.FromMilliseconds(Math.Clamp(progress.TotalMilliseconds, 100, int.MaxValue));
         api.LeaseTimeMin = LeaseTimeMin;
         (api.QuotaBytes, api.EnforcesQuota) = (QuotaBytes, QuotaBytes > 0);
-        api.MeasuresCallDurations = _values.Text("metrics") == "extensive";
+        api.MeasuresCallDurations = _values.GetText("metrics") == "extensive";
         api.LeaderLossPatience = 3 * ElectionTimeout;
-        api.SlowRequestTime = _values.Duration("warning-apply-duration");
-        api.SlowCallTime = _values.Duration("warning-unary-request-duration");
+        api.SlowRequestTime = _values.GetDuration("warning-apply-duration");
+        api.SlowCallTime = _values.GetDuration("warning-unary-request-duration");
         api.Name = Name;
         api.TemporaryFolder = DataDirectory;
-        foreach (string url in AdvertisedUrls.ForClients(_values))
+        foreach (string url in AdvertisedUrlResolver.ForClients(_values))
             api.ClientUrls.Add(url);
         foreach (EtcdMember member in initialMembers)
             api.Members.Add(member);
-        api.LearnersMax = (int)Math.Clamp(_values.Number("max-learners"), 0, int.MaxValue);
-        api.ChecksReconfiguration = _values.Switch("strict-reconfig-check");
-        api.PasswordCost = _values.Number("bcrypt-cost") is >= 4 and <= 31 and var cost ? (int)cost : api.PasswordCost;
-        api.TokenTime = TimeSpan.FromSeconds(_values.Number("auth-token-ttl"));
-        api.TakesUsersFromCertificates = _values.Switch("client-cert-auth");
-        foreach (string origin in _values.AllowList("cors"))
+        api.LearnersMax = (int)Math.Clamp(_values.GetNumber("max-learners"), 0, int.MaxValue);
+        api.ChecksReconfiguration = _values.GetBool("strict-reconfig-check");
+        api.PasswordCost = _values.GetNumber("bcrypt-cost") is >= 4 and <= 31 and var cost ? (int)cost : api.PasswordCost;
+        api.TokenTime = TimeSpan.FromSeconds(_values.GetNumber("auth-token-ttl"));
+        api.TakesUsersFromCertificates = _values.GetBool("client-cert-auth");
+        foreach (string origin in _values.GetAllowList("cors"))
             api.AllowedOrigins.Add(origin);
-        api.Jwt = TokenSettings.Read(_values.Text("auth-token"));
+        api.Jwt = AuthTokenFlagParser.Read(_values.GetText("auth-token"));
     }
 
     private static string ReadVersion(FlagValues values)
     {
         try
         {
-            return new EtcdApiOptions { Version = values.Text("stated-version") }.Version;
+            return new EtcdApiOptions { Version = values.GetText("stated-version") }.Version;
         }
         catch (ArgumentException e)
         {
@@ -236,42 +239,44 @@ internal sealed class ServerSettings
     // Release 0.1.0 took YAML's null literally, as a name. A member whose data is under that name keeps using that directory.
     private static string ReadDataDirectory(FlagValues values)
     {
-        string intended = values.Path("data-dir") ?? $"{values.Text("name")}.etcd";
-        string literal = values.Path("data-dir") ?? values.Nulls.GetValueOrDefault("data-dir")
-            ?? $"{values.Nulls.GetValueOrDefault("name") ?? values.Text("name")}.etcd";
-        return !Directory.Exists(intended) && Directories.DataLayout.ContainsMember(literal) ? literal : intended;
+        string intended = values.GetTextOrNull("data-dir") ?? $"{values.GetText("name")}.etcd";
+        string literal = values.GetTextOrNull("data-dir") ?? values.NullSpellings.GetValueOrDefault("data-dir")
+            ?? $"{values.NullSpellings.GetValueOrDefault("name") ?? values.GetText("name")}.etcd";
+        return !Directory.Exists(intended) && Directories.DataDirectoryLayout.ContainsMember(literal) ? literal : intended;
     }
 
     // Values that etcd also accepts but ignores.
     private IEnumerable<(string, string)> IgnoredValues()
     {
-        if (_values.Number("bcrypt-cost") is < 4 or > 31)
+        if (_values.GetNumber("bcrypt-cost") is < 4 or > 31)
             yield return ("--bcrypt-cost", "it must be 4 to 31");
-        if (_values.Text("auto-compaction-mode") == "revision" && GoValues.Duration(_values.Text("auto-compaction-retention")) > TimeSpan.Zero)
+        if (_values.GetText("auto-compaction-mode") == "revision"
+            && GoFlagParser.ParseDuration(_values.GetText("auto-compaction-retention")) > TimeSpan.Zero)
             yield return ("--auto-compaction-retention", "the mode revision takes a number of revisions, so all history is kept");
     }
 
-    private int ClampToLimit(string flag) => (int)Math.Min(_values.Number(flag), Limits[flag].Max);
+    private int ClampToLimit(string flag) => (int)Math.Min(_values.GetNumber(flag), FlagRanges[flag].Max);
 
-    private void Check()
+    private void Validate()
     {
-        foreach ((string flag, (int min, int _)) in Limits)
+        foreach ((string flag, (int min, int _)) in FlagRanges)
         {
-            if (_values.Number(flag) < min)
-                throw new SettingsException($"--{flag} must be at least {min} (set to {_values.Number(flag)})");
+            if (_values.GetNumber(flag) < min)
+                throw new SettingsException($"--{flag} must be at least {min} (set to {_values.GetNumber(flag)})");
         }
-        if ((BackupFlags.Validate(_values)
-            ?? Folders.Select(flag => PathText.FindErrorUnlessExists($"--{flag}", _values.Path(flag))).FirstOrDefault(found => found is not null))
+        if ((BackupFlagReader.Validate(_values)
+            ?? DirectoryFlags.Select(flag => LocalPathValidator.FindErrorUnlessExists($"--{flag}", _values.GetTextOrNull(flag)))
+                .FirstOrDefault(found => found is not null))
             is { } error)
         {
             throw new SettingsException(error);
         }
-        if (_values.Text("proxy") is not ("off" or ""))
+        if (_values.GetText("proxy") is not ("off" or ""))
             throw new SettingsException("--proxy is not supported by this server");
-        if (_values.File is null && _values.IsSet("listen-client-urls") && !_values.IsSet("advertise-client-urls"))
+        if (_values.ConfigFilePath is null && _values.IsSet("listen-client-urls") && !_values.IsSet("advertise-client-urls"))
             throw new SettingsException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
-        long heartbeat = _values.Number("heartbeat-interval");
-        long election = _values.Number("election-timeout");
+        long heartbeat = _values.GetNumber("heartbeat-interval");
+        long election = _values.GetNumber("election-timeout");
         if (heartbeat <= 0)
             throw new SettingsException($"--heartbeat-interval must be >0 (set to {heartbeat}ms)");
         if (election <= 0)
@@ -280,6 +285,6 @@ internal sealed class ServerSettings
             throw new SettingsException($"--election-timeout[{election}ms] should be at least as 5 times as --heartbeat-interval[{heartbeat}ms]");
         if (election > 50_000)
             throw new SettingsException($"--election-timeout[{election}ms] is too long, and should be set less than 50000ms");
-        TokenSettings.Read(_values.Text("auth-token"));
+        AuthTokenFlagParser.Read(_values.GetText("auth-token"));
     }
 }

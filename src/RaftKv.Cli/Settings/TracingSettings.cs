@@ -17,17 +17,17 @@ internal sealed record TracingSettings(Uri Collector, string Service, string? In
     /// <exception cref="SettingsException">The address or the sampling rate is invalid.</exception>
     public static TracingSettings? Read(FlagValues values)
     {
-        if (!values.Switch("enable-distributed-tracing"))
+        if (!values.GetBool("enable-distributed-tracing"))
             return null;
-        long rate = values.Number("distributed-tracing-sampling-rate");
+        long rate = values.GetNumber("distributed-tracing-sampling-rate");
         if (rate is < 0 or > Million)
             throw new SettingsException($"--distributed-tracing-sampling-rate is {rate}, but must be between 0 and {Million}");
-        string address = values.Text("distributed-tracing-address");
+        string address = values.GetText("distributed-tracing-address");
         if (!Uri.TryCreate(address.Contains("://", StringComparison.Ordinal) ? address : $"http://{address}", UriKind.Absolute, out Uri? collector)
             || collector.Scheme is not ("http" or "https"))
             throw new SettingsException($"--distributed-tracing-address is \"{address}\", but must have the form host:port");
-        string service = values.Path("distributed-tracing-service-name") ?? FlagTable.All["distributed-tracing-service-name"].Default;
-        return new TracingSettings(collector, service, values.Path("distributed-tracing-instance-id"), (double)rate / Million);
+        string service = values.GetTextOrNull("distributed-tracing-service-name") ?? FlagTable.All["distributed-tracing-service-name"].Default;
+        return new TracingSettings(collector, service, values.GetTextOrNull("distributed-tracing-instance-id"), (double)rate / Million);
     }
 
     /// <summary>Sends traces until the result is disposed of.</summary>

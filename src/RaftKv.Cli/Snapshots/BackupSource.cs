@@ -7,61 +7,64 @@ using RaftKv.Encryption;
 namespace RaftKv.Cli.Snapshots;
 
 /// <summary>A command's input: a backup folder or a single file, on disk or in a bucket. A file is downloaded and decrypted first.</summary>
-internal sealed class BackupSource(string location, bool isFolder, BackupKeys keys, DirectoryInfo? download = null) : IDisposable
+internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing keys, DirectoryInfo? downloadFolder = null) : IDisposable
 {
-    private UnwrappedFile? _decrypted;
+    private ExtractedBackupFile? _decrypted;
 
     /// <summary>A local path, or the URL of a folder.</summary>
     public string Location => _decrypted?.Path ?? location;
 
     public bool IsFolder => isFolder;
 
-    public BackupKeys Keys => keys;
+    public BackupKeyRing Keys => keys;
 
     /// <exception cref="SettingsException">It is one file of a backup chain, which cannot be used alone.</exception>
-    public static BackupSource Open(string pathOrUrl, BackupKeys keys, ToolOutput output, CancellationToken cancellationToken)
+    public static BackupSource Open(string pathOrUrl, BackupKeyRing keys, ToolOutput output, CancellationToken cancellationToken)
     {
         if (!BucketUrl.IsBucketUrl(pathOrUrl))
         {
             if (Directory.Exists(pathOrUrl))
                 return new BackupSource(pathOrUrl, isFolder: true, keys);
-            RequireNoPartOfChain(pathOrUrl, Path.GetFileName(pathOrUrl), () => Path.GetDirectoryName(Path.GetFullPath(pathOrUrl)));
-            return new BackupSource(pathOrUrl, isFolder: false, keys) { _decrypted = UnwrappedFile.Open(pathOrUrl, pathOrUrl, keys) };
+            RejectBackupChainFile(pathOrUrl, Path.GetFileName(pathOrUrl), () => Path.GetDirectoryName(Path.GetFullPath(pathOrUrl)));
+            return new BackupSource(pathOrUrl, isFolder: false, keys) { _decrypted = ExtractedBackupFile.Open(pathOrUrl, pathOrUrl, keys) };
         }
         // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
-        if (BucketFile.FromUrl(pathOrUrl) is not { } file || Reader(BucketUrl.Open(pathOrUrl), output, cancellationToken).List().Count > 0)
+        if (BucketFile.FromUrl(pathOrUrl) is not { } file || CreateReader(BucketUrl.Open(pathOrUrl), output, cancellationToken).List().Count > 0)
             return new BackupSource(pathOrUrl, isFolder: true, keys);
-        RequireNoPartOfChain(file.ToString(), file.Name, file.Folder.ToString);
-        DirectoryInfo download = ScratchFolder.Create("download");
+        RejectBackupChainFile(file.ToString(), file.Name, file.Folder.ToString);
+        DirectoryInfo downloadFolder = ScratchFolder.Create("download");
         try
         {
-            string path = Path.Combine(download.FullName, "snapshot");
-            file.Download(Reader(file.Folder, output, cancellationToken), path);
-            return new BackupSource(path, isFolder: false, keys, download) { _decrypted = UnwrappedFile.Open(path, file.ToString(), keys) };
+            string path = Path.Combine(downloadFolder.FullName, "snapshot");
+            file.Download(CreateReader(file.Folder, output, cancellationToken), path);
+            return new BackupSource(path, isFolder: false, keys, downloadFolder)
+            {
+                _decrypted = ExtractedBackupFile.Open(path, file.ToString(), keys),
+            };
         }
         catch
         {
-            download.Delete(recursive: true);
+            downloadFolder.Delete(recursive: true);
             throw;
         }
     }
 
     /// <summary>Reports the progress and the retries of a restore on the error stream.</summary>
-    public static RestoreReporter Reporter(ToolOutput output) =>
-        new(TimeProvider.System, step => output.WriteNotice($"The restore {step}."), output.WriteNotice);
+    public static RestoreReporter CreateReporter(ToolOutput output) =>
+        new(TimeProvider.System, step => output.WriteErrorLine($"The restore {step}."), output.WriteErrorLine);
 
-    public static BackupReader Reader(IBackupTarget target, ToolOutput output, CancellationToken cancellationToken) =>
-        new(target, TimeProvider.System, Reporter(output), cancellationToken);
+    public static BackupReader CreateReader(IBackupTarget target, ToolOutput output, CancellationToken cancellationToken) =>
+        new(target, TimeProvider.System, CreateReporter(output), cancellationToken);
 
     public void Dispose()
     {
         _decrypted?.Dispose();
-        download?.Delete(recursive: true);
+        downloadFolder?.Delete(recursive: true);
     }
 
-    private static void RequireNoPartOfChain(string file, string name, Func<string?> folder)
+    private static void RejectBackupChainFile(string file, string name, Func<string?> folder)
     {
-        if (BackupName.Parse(name) is not null)
+        if (BackupFileName.Parse(name) is not null)
             throw new SettingsException($"{file} is one file of a backup chain; specify its folder, {folder()}");
     }
 }

@@ -25,7 +25,7 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
         try
         {
             string path = Path.Combine(scratch.FullName, "snapshot");
-            await using (FileStream written = PrivateFiles.Create(path))
+            await using (FileStream written = OwnerOnlyFiles.Create(path))
                 await fill(written);
             await using FileStream content = File.OpenRead(path);
             await Folder.WriteAsync(Name, content, cancellationToken);
@@ -42,7 +42,7 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
     {
         try
         {
-            using FileStream copy = PrivateFiles.Create(path);
+            using FileStream copy = OwnerOnlyFiles.Create(path);
             folder.Copy(Name, copy);
         }
         catch (InvalidDataException error)

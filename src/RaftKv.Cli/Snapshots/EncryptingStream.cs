@@ -5,17 +5,17 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary>Encrypts a download on its way to the disk, unless the member has already encrypted it. It does not own the file.</summary>
 internal sealed class EncryptingStream(Stream file, BackupKey key) : SequentialStream
 {
-    private readonly FileEncryptor _encryptor = new(key, EncryptedFormat.SingleFileName);
-    private bool? _isEncrypted;
+    private readonly FileEncryptor _encryptor = new(key, EncryptedBackupFormat.StandaloneBackupName);
+    private bool? _isAlreadyEncrypted;
 
     public override bool CanWrite => true;
 
     // The first write shows whether the download is already encrypted, because a member sends that header in one piece.
     public override void Write(ReadOnlySpan<byte> buffer)
     {
-        if (_isEncrypted is null && (_isEncrypted = buffer.StartsWith(EncryptedFormat.Magic)) == false)
+        if (_isAlreadyEncrypted is null && (_isAlreadyEncrypted = buffer.StartsWith(EncryptedBackupFormat.Magic)) == false)
             file.Write(_encryptor.Header.Span);
-        if (_isEncrypted == true)
+        if (_isAlreadyEncrypted == true)
             file.Write(buffer);
         else
             WriteAll(_encryptor.Add(buffer.ToArray()));
@@ -24,7 +24,7 @@ internal sealed class EncryptingStream(Stream file, BackupKey key) : SequentialS
     /// <summary>Writes the end of the file. Without it, the file counts as truncated.</summary>
     public void Complete()
     {
-        if (_isEncrypted == false)
+        if (_isAlreadyEncrypted == false)
             WriteAll(_encryptor.Finish());
     }
 

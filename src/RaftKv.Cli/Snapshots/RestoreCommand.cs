@@ -16,15 +16,15 @@ using Command = System.CommandLine.Command;
 namespace RaftKv.Cli.Snapshots;
 
 /// <summary><c>raftkv snapshot restore</c>: creates data directories for servers or applications from an etcd snapshot or from backups.</summary>
-internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
+internal sealed class RestoreCommand(ToolOutput output, BackupKeyFileOptions keys)
 {
     // Prevents an overflow when the existing and future revisions are added.
-    private const long BumpMax = long.MaxValue / 2;
+    private const long RevisionBumpMax = long.MaxValue / 2;
 
     private readonly Argument<string> _file = new("file") { Description = "path or URL of an etcd snapshot, a backup, or a backup folder" };
-    private readonly BackupFolder _backups = new();
+    private readonly BackupFolderCommands _backups = new();
 
-    private readonly Option<string> _folder = new("--data-dir")
+    private readonly Option<string> _dataDirectory = new("--data-dir")
     {
         Description = "the data directory to create; for several members, the parent folder of their directories",
         Required = true,
@@ -32,19 +32,19 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
 
     private readonly Option<string?> _name = new("--name") { Description = "servers: create only this member's directory" };
 
-    private readonly Option<string> _cluster = new("--initial-cluster")
+    private readonly Option<string> _initialCluster = new("--initial-cluster")
     {
         Description = "servers: all members of the new cluster, name=url,name=url",
         DefaultValueFactory = _ => "default=http://localhost:2380",
     };
 
-    private readonly Option<string> _token =
+    private readonly Option<string> _clusterToken =
         new("--initial-cluster-token")
         {
             Description = "servers: distinguishes clusters that have the same URLs", DefaultValueFactory = _ => "etcd-cluster",
         };
 
-    private readonly Option<string?> _log = new("--wal-dir")
+    private readonly Option<string?> _walDirectory = new("--wal-dir")
     {
         Description = "servers: the empty --wal-dir that a single member will be started with",
     };
@@ -63,7 +63,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
     private readonly Option<long?> _nodeId = new("--node-id") { Description = "applications: create only this member's directory" };
     private readonly Option<bool> _skipsDigest = new("--skip-hash-check") { Description = "accept a copied database, which has no digest" };
 
-    private readonly Option<long?> _bump = new("--bump-revision")
+    private readonly Option<long?> _revisionBump = new("--bump-revision")
     {
         Description = "how far to raise the revision, so that no client sees a revision twice; "
             + $"for folders and applications, the default is {StoreRecovery.RevisionBump}",
@@ -79,7 +79,8 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
     {
         Command command = new("restore", "create the data directories of a new cluster from a snapshot or a backup")
         {
-            _file, _folder, _log, _name, _cluster, _token, _advertiseUrls, _isEmbedded, _clusterId, _members, _nodeId, _skipsDigest, _bump,
+            _file, _dataDirectory, _walDirectory, _name, _initialCluster, _clusterToken, _advertiseUrls, _isEmbedded, _clusterId, _members, _nodeId,
+            _skipsDigest, _revisionBump,
             _markCompacted, _format,
         };
         _backups.AddTo(command);
@@ -87,21 +88,21 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
         {
             ValidateFlags(parsed);
             using BackupSource source = BackupSource.Open(parsed.GetValue(_file)!, keys.Read(parsed), output, cancellationToken);
-            if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_bump) > 0 != parsed.GetValue(_markCompacted))
+            if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_revisionBump) > 0 != parsed.GetValue(_markCompacted))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
-            RestorePoint? point = _backups.Find(parsed, source, output, cancellationToken);
+            RestorePoint? point = _backups.FindRestorePoint(parsed, source, output, cancellationToken);
             try
             {
                 (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded)
                     ? RestoreApplications(parsed, source.Location, point)
                     : point is not null ? RestoreServers(parsed, point)
                     : (await RestoreServersAsync(parsed, source.Location, cancellationToken), null);
-                output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolder.Describe(point));
+                output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolderCommands.Describe(point));
             }
             catch (RaftKvException failure) when (StoreBackupFile.IsStoreBackup(source.Location) && failure.InnerException is StorageCorruptException)
             {
                 throw new IOException(
-                    $"{UrlText.RedactUrl(parsed.GetValue(_file)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
+                    $"{UrlRedactor.RedactUrl(parsed.GetValue(_file)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
                     + "raftkv salvage copies what is readable.", failure);
             }
         });
@@ -111,15 +112,15 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
     private void ValidateFlags(ParseResult parsed)
     {
         bool isEmbedded = parsed.GetValue(_isEmbedded);
-        Option[] inapplicable = isEmbedded ? [_log, _name, _cluster, _token, _advertiseUrls] : [_clusterId, _members, _nodeId];
+        Option[] inapplicable = isEmbedded ? [_walDirectory, _name, _initialCluster, _clusterToken, _advertiseUrls] : [_clusterId, _members, _nodeId];
         if (Array.Find(inapplicable, option => parsed.GetResult(option) is { Implicit: false }) is { } setOption)
         {
             throw new SettingsException(isEmbedded
                 ? $"{setOption.Name} is for servers; for an application, use --cluster-id, --members and --node-id"
                 : $"{setOption.Name} is for applications; add --embedded");
         }
-        if (parsed.GetValue(_bump) is < 0 or > BumpMax)
-            throw new SettingsException($"--bump-revision must be 0 to {BumpMax}");
+        if (parsed.GetValue(_revisionBump) is < 0 or > RevisionBumpMax)
+            throw new SettingsException($"--bump-revision must be 0 to {RevisionBumpMax}");
         if (parsed.GetValue(_nodeId) <= 0)
             throw new SettingsException("--node-id must be 1 or more");
     }
@@ -128,9 +129,9 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
     {
         EtcdMemberInfo[] members =
         [
-            .. InitialClusterFlags.Parse(parsed.GetValue(_cluster)!).Select(member => new EtcdMemberInfo
+            .. InitialClusterFlags.Parse(parsed.GetValue(_initialCluster)!).Select(member => new EtcdMemberInfo
             {
-                Id = EtcdIds.Member(member.Value, parsed.GetValue(_token)!),
+                Id = EtcdIds.Member(member.Value, parsed.GetValue(_clusterToken)!),
                 Name = member.Key,
                 PeerUrls = [.. member.Value],
             }),
@@ -144,35 +145,41 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
     private (IReadOnlyList<string> Directories, long? Revision) RestoreServers(ParseResult parsed, RestorePoint point)
     {
         (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
-        BackupFolder.RequireAllAtOnce(_name, self is not null && members.Length > 1);
-        if (parsed.GetValue(_log) is { } log)
-            RestoredLog.Plan(log, members.Length);
-        string folder = parsed.GetValue(_folder)!;
+        BackupFolderCommands.RejectSingleMemberRestore(_name, self is not null && members.Length > 1);
+        if (parsed.GetValue(_walDirectory) is { } log)
+            RestoredWalMover.Create(log, members.Length);
+        string folder = parsed.GetValue(_dataDirectory)!;
         string[] directories = [.. members.Select(member => members.Length == 1 ? folder : Path.Combine(folder, member.Name))];
-        if (Array.Find(directories, directory => DataLayout.ContainsMember(directory) || DataLayout.IsStore(directory)) is { } occupied)
+        if (Array.Find(
+            directories, directory => DataDirectoryLayout.ContainsMember(directory) || DataDirectoryLayout.IsStore(directory)) is { } occupied)
             throw new IOException($"{occupied} holds the data of a member; specify a directory that does not exist yet.");
         long revision = 0;
         foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
-            revision = BackupFolder.CreateServerDirectory(directory, member, members, options => Restore(parsed, point, options));
-        if (LogFolder.GetPath(folder, parsed.GetValue(_log)) is { } logPath)
-            PrivateFiles.CreateDirectory(logPath);
+            revision = BackupFolderCommands.CreateServerDirectory(directory, member, members, options => Restore(parsed, point, options));
+        if (WalDirectoryLocator.GetPath(folder, parsed.GetValue(_walDirectory)) is { } logPath)
+            OwnerOnlyFiles.CreateDirectory(logPath);
         return (directories, revision);
     }
 
     private long Restore(ParseResult parsed, RestorePoint point, KeyValueStoreOptions options) =>
-        point.Restore(options, parsed.GetValue(_bump) ?? StoreRecovery.RevisionBump, (done, total) => output.Progress("restoring", done, total));
+        point.Restore(
+            options, parsed.GetValue(_revisionBump) ?? StoreRecovery.RevisionBump, (done, total) => output.ShowProgress("restoring", done, total));
 
     private async Task<IReadOnlyList<string>> RestoreServersAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {
-        string folder = parsed.GetValue(_folder)!;
+        string folder = parsed.GetValue(_dataDirectory)!;
         (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
-        RestoredLog? log = parsed.GetValue(_log) is { } logPath ? RestoredLog.Plan(logPath, self is null ? members.Length : 1) : null;
+        RestoredWalMover? log = parsed.GetValue(_walDirectory) is { } logPath
+            ? RestoredWalMover.Create(logPath, self is null ? members.Length : 1)
+            : null;
         ulong clusterId = EtcdIds.Cluster(members.Select(member => member.Id));
-        using ConvertedBackup? converted = StoreBackupFile.IsStoreBackup(file) ? await ConvertedBackup.CreateAsync(file, cancellationToken) : null;
+        using TemporaryEtcdSnapshot? converted = StoreBackupFile.IsStoreBackup(file)
+            ? await TemporaryEtcdSnapshot.CreateAsync(file, cancellationToken)
+            : null;
         using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(
-            converted?.Snapshot ?? file, !parsed.GetValue(_skipsDigest), parsed.GetValue(_bump) ?? 0,
-            (done, total) => output.Progress("checking", done, total));
-        void ReportProgress(long done, long total) => output.Progress("restoring", done, total);
+            converted?.SnapshotPath ?? file, !parsed.GetValue(_skipsDigest), parsed.GetValue(_revisionBump) ?? 0,
+            (done, total) => output.ShowProgress("checking", done, total));
+        void ReportProgress(long done, long total) => output.ShowProgress("restoring", done, total);
         IReadOnlyList<string> directories = self is null ? EtcdFolders.Write(folder, clusterId, members, snapshot, ReportProgress) : [folder];
         if (self is not null)
             EtcdDirectoryWriter.Write(folder, clusterId, self.Id, members, snapshot, ReportProgress);
@@ -182,8 +189,8 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
 
     private (IReadOnlyList<string> Directories, long? Revision) RestoreApplications(ParseResult parsed, string file, RestorePoint? point)
     {
-        string folder = parsed.GetValue(_folder)!;
-        long bump = parsed.GetValue(_bump) ?? StoreRecovery.RevisionBump;
+        string folder = parsed.GetValue(_dataDirectory)!;
+        long bump = parsed.GetValue(_revisionBump) ?? StoreRecovery.RevisionBump;
         IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers(parsed.GetValue(_members) ?? "");
         NodeId[] nodeIds = parsed.GetValue(_nodeId) is { } nodeId
             ? [new NodeId(nodeId)]
@@ -191,17 +198,17 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
         if (members.Count > 0 && !members.ContainsKey(nodeIds[0]))
             throw new SettingsException($"--members has no member {nodeIds[0]}");
         string[] directories = [.. nodeIds.Select(member => nodeIds.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
-        if (Array.Find(directories, DataLayout.ContainsMember) is { } occupied)
+        if (Array.Find(directories, DataDirectoryLayout.ContainsMember) is { } occupied)
             throw new IOException($"{occupied} holds the data of a server; specify a directory that does not exist yet.");
-        BackupFolder.RequireAllAtOnce(_nodeId, point is not null && nodeIds.Length < members.Count);
+        BackupFolderCommands.RejectSingleMemberRestore(_nodeId, point is not null && nodeIds.Length < members.Count);
         bool isBackup = point is null && StoreBackupFile.IsStoreBackup(file);
         using EtcdSnapshotFile? snapshot = isBackup || point is not null
             ? null
-            : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipsDigest), 0, (done, total) => output.Progress("checking", done, total));
+            : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipsDigest), 0, (done, total) => output.ShowProgress("checking", done, total));
         long revision = 0;
         for (int index = 0; index < nodeIds.Length; index++)
         {
-            output.Progress("restoring", index, nodeIds.Length);
+            output.ShowProgress("restoring", index, nodeIds.Length);
             KeyValueStoreOptions options = new()
             {
                 DataDirectory = directories[index],
@@ -216,7 +223,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
                 : backup is null ? EtcdTakeover.Restore(snapshot!, options, bump)
                 : StoreRecovery.Restore(options, backup, bump);
         }
-        output.Progress("restoring", nodeIds.Length, nodeIds.Length);
+        output.ShowProgress("restoring", nodeIds.Length, nodeIds.Length);
         return (directories, revision);
     }
 

@@ -15,7 +15,7 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary><c>raftkv snapshot</c>: the snapshot commands of etcd's tools, for both etcd snapshots and store backups.</summary>
 internal static class SnapshotCommands
 {
-    public static Command Create(ToolOutput output, ClusterOptions cluster, BackupKeyFiles keys) =>
+    public static Command Create(ToolOutput output, ClusterConnectionOptions cluster, BackupKeyFileOptions keys) =>
         new("snapshot", "save, inspect and restore snapshots and backups")
         {
             Save(output, cluster, keys),
@@ -23,7 +23,7 @@ internal static class SnapshotCommands
             new RestoreCommand(output, keys).Create(),
         };
 
-    private static Command Save(ToolOutput output, ClusterOptions options, BackupKeyFiles keys)
+    private static Command Save(ToolOutput output, ClusterConnectionOptions options, BackupKeyFileOptions keys)
     {
         Argument<string> file = new("file") { Description = "the path or URL of the file to write; it is written atomically" };
         Option<bool> allowStale = new("--serializable")
@@ -34,13 +34,13 @@ internal static class SnapshotCommands
         return options.Bind(keys.AddTo(command), async (cluster, parsed, format, cancellationToken) =>
         {
             string path = parsed.GetValue(file)!;
-            void ReportProgress(long done, long total) => output.Progress("saving", done, total);
+            void ReportProgress(long done, long total) => output.ShowProgress("saving", done, total);
             BackupKey? key = keys.Read(parsed).Current;
-            async Task FillAsync(FileStream part)
+            async Task FillAsync(FileStream partialFile)
             {
-                await using EncryptingStream? encrypted = key is null ? null : new(part, key);
+                await using EncryptingStream? encrypted = key is null ? null : new(partialFile, key);
                 await cluster.BackupAsync(
-                    encrypted ?? (Stream)part, parsed.GetValue(allowStale), ReportProgress, cancellationToken).ConfigureAwait(false);
+                    encrypted ?? (Stream)partialFile, parsed.GetValue(allowStale), ReportProgress, cancellationToken).ConfigureAwait(false);
                 encrypted?.Complete();
             }
             long bytes;
@@ -63,14 +63,14 @@ internal static class SnapshotCommands
         if (BucketUrl.IsBucketUrl(location))
         {
             BucketFile file = BucketFile.FromUrl(location)
-                ?? throw new SettingsException($"{UrlText.Redact(location)} has no file name; end its path with a name, such as a.db");
+                ?? throw new SettingsException($"{UrlRedactor.Redact(location)} has no file name; end its path with a name, such as a.db");
             return (file.ToString(), await file.UploadAsync(fill, cancellationToken).ConfigureAwait(false));
         }
         await AtomicFile.WriteAsync(location, fill).ConfigureAwait(false);
         return (location, new FileInfo(location).Length);
     }
 
-    private static Command Status(ToolOutput output, BackupKeyFiles keys)
+    private static Command Status(ToolOutput output, BackupKeyFileOptions keys)
     {
         Argument<string> file = new("file") { Description = "path or URL of an etcd snapshot or database, a backup, or a backup folder" };
         Option<string> format = ToolOutput.FormatOption();
@@ -80,12 +80,12 @@ internal static class SnapshotCommands
             using BackupSource source = BackupSource.Open(parsed.GetValue(file)!, keys.Read(parsed), output, cancellationToken);
             if (source.IsFolder)
             {
-                BackupFolder.Examine(source, parsed.GetValue(format)!, output, cancellationToken);
+                BackupFolderCommands.Verify(source, parsed.GetValue(format)!, output, cancellationToken);
                 return;
             }
             if (StoreBackupFile.IsStoreBackup(source.Location))
             {
-                output.Write(parsed.GetValue(format)!, Examine(source.Location, output));
+                output.Write(parsed.GetValue(format)!, VerifyBackup(source.Location, output));
                 return;
             }
             using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(source.Location, requiresDigest: false);
@@ -108,10 +108,10 @@ internal static class SnapshotCommands
     }
 
     // Runs the same check as a restore.
-    private static JsonObject Examine(string backup, ToolOutput output)
+    private static JsonObject VerifyBackup(string backup, ToolOutput output)
     {
         using StoreBackupFile file = new(backup);
-        CheckReport report = StoreInspector.Check(file, progress => output.Progress("checking", progress.Done, progress.Total));
+        CheckReport report = StoreInspector.Check(file, progress => output.ShowProgress("checking", progress.Done, progress.Total));
         if (!report.IsClean)
             throw new IOException($"{backup} is damaged: {report.Defects[0]}. Take another backup; raftkv salvage copies what is readable.");
         StoreInspection store = StoreInspector.Inspect(file);

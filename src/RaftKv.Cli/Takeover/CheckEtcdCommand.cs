@@ -16,7 +16,7 @@ namespace RaftKv.Cli.Takeover;
 /// </summary>
 internal static class CheckEtcdCommand
 {
-    public static Command Create(ToolOutput output, ServerOptions server)
+    public static Command Create(ToolOutput output, ServerConnectionOptions server)
     {
         Option<string> folder = new("--data-dir") { Description = "the data directory of an etcd", Required = true };
         Option<string?> logFolder = new("--wal-dir") { Description = "etcd's log directory, if it is separate" };
@@ -38,14 +38,14 @@ internal static class CheckEtcdCommand
             string scratch = ScratchFolder.Create("check").FullName;
             try
             {
-                using EtcdDirectory source = IsInUse(DataLayout.EtcdDatabase(directory))
-                    ? await CopyRunningAsync(directory, log, server.ConnectToOne(parsed), scratch, cancellationToken).ConfigureAwait(false)
+                using EtcdDirectory source = IsInUse(DataDirectoryLayout.EtcdDatabasePath(directory))
+                    ? await CopyRunningMemberAsync(directory, log, server.ConnectToOne(parsed), scratch, cancellationToken).ConfigureAwait(false)
                     : EtcdDirectory.Open(directory, log);
                 string store = Path.Combine(scratch, "store");
                 EtcdSummary summary =
                     TakeoverStoreBuilder.Build(
                         source, store, new IPEndPoint(IPAddress.Loopback, 0), TimeSpan.Zero, parsed.GetValue(activateFormats), null);
-                TakeoverStoreBuilder.RequireQuota(summary, QuotaBytes(parsed.GetValue(quota), source), parsed.GetValue(activateFormats));
+                TakeoverStoreBuilder.RequireBelowQuota(summary, QuotaBytes(parsed.GetValue(quota), source), parsed.GetValue(activateFormats));
                 output.Write(parsed.GetValue(format)!, Describe(source, summary, store));
             }
             catch (EtcdFileException e)
@@ -54,7 +54,7 @@ internal static class CheckEtcdCommand
             }
             finally
             {
-                BusyFiles.DeleteDirectory(scratch);
+                RetryingFileOperations.DeleteDirectory(scratch);
             }
         });
         return command;
@@ -82,17 +82,18 @@ internal static class CheckEtcdCommand
 
     // Only etcd can copy its database consistently while it runs. The snapshot files, the database and the log are copied in that order, because each
     // must be at least as recent as the one before.
-    private static async Task<EtcdDirectory> CopyRunningAsync(
+    private static async Task<EtcdDirectory> CopyRunningMemberAsync(
         string directory, string? log, EtcdConnection member, string scratch, CancellationToken cancellationToken)
     {
         using EtcdConnection connection = member;
-        string database = DataLayout.EtcdDatabase(scratch);
-        OfflineStoreCopy.Copy(Path.GetDirectoryName(DataLayout.EtcdDatabase(directory))!, Path.GetDirectoryName(database)!, "*.snap");
+        string database = DataDirectoryLayout.EtcdDatabasePath(scratch);
+        OfflineStoreCopy.CopyFolder(
+            Path.GetDirectoryName(DataDirectoryLayout.EtcdDatabasePath(directory))!, Path.GetDirectoryName(database)!, "*.snap");
         ulong responderId;
         try
         {
             responderId = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).Id;
-            await using FileStream file = PrivateFiles.Create(database);
+            await using FileStream file = OwnerOnlyFiles.Create(database);
             await connection.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
         }
         catch (IOException e)
@@ -100,8 +101,8 @@ internal static class CheckEtcdCommand
             throw new IOException(
                 $"etcd is running on {directory}, so its database must be fetched over the API; give its URL in --endpoints. {e.Message}", e);
         }
-        string copiedLog = Path.Combine(DataLayout.Member(scratch), "wal");
-        OfflineStoreCopy.Copy(log ?? Path.Combine(DataLayout.Member(directory), "wal"), copiedLog, "*.wal");
+        string copiedLog = Path.Combine(DataDirectoryLayout.MemberPath(scratch), "wal");
+        OfflineStoreCopy.CopyFolder(log ?? Path.Combine(DataDirectoryLayout.MemberPath(directory), "wal"), copiedLog, "*.wal");
         ulong owner = EtcdFiles.Log.EtcdLog.Read(copiedLog, static _ => false).NodeId;
         return owner == responderId
             ? EtcdDirectory.Open(scratch)

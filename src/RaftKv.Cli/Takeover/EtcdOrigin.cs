@@ -11,16 +11,16 @@ namespace RaftKv.Cli.Takeover;
 /// <param name="DatabaseBytes">The length of etcd's database.</param>
 /// <param name="DatabaseTime">The database's modification time. If it and the length match, the hash is not computed.</param>
 /// <param name="DatabaseHash">The database's SHA-256, which survives copying. Every start of etcd changes it.</param>
-/// <param name="Backup">The result of <see cref="BackupOf"/> for restored files that etcd has not run on, otherwise null.</param>
+/// <param name="Backup">The result of <see cref="GetBackupFingerprint"/> for restored files that etcd has not run on, otherwise null.</param>
 /// <param name="State">The store's state right after the takeover, or null if it is unknown.</param>
-internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, string DatabaseHash, string? Backup, StateSummary? State)
+internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, string DatabaseHash, string? Backup, StoreStateSummary? State)
 {
     private const string FileName = "etcd-origin.json";
 
     /// <summary>Describes the files as they are now.</summary>
-    public static EtcdOrigin Capture(string dataDirectory, string? backup, StateSummary? state)
+    public static EtcdOrigin Capture(string dataDirectory, string? backup, StoreStateSummary? state)
     {
-        FileInfo database = new(DataLayout.EtcdDatabase(dataDirectory));
+        FileInfo database = new(DataDirectoryLayout.EtcdDatabasePath(dataDirectory));
         return new EtcdOrigin(database.Length, database.LastWriteTimeUtc, Hash(database), backup, state);
     }
 
@@ -30,7 +30,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         string path = Path.Combine(store, FileName);
         try
         {
-            return File.Exists(path) ? JsonSerializer.Deserialize(File.ReadAllBytes(path), EtcdOriginJson.Default.EtcdOrigin) : null;
+            return File.Exists(path) ? JsonSerializer.Deserialize(File.ReadAllBytes(path), EtcdOriginJsonContext.Default.EtcdOrigin) : null;
         }
         catch (JsonException e)
         {
@@ -43,33 +43,33 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
     {
         if (!File.Exists(Path.Combine(store, FileName)))
             return;
-        BusyFiles.Delete(Path.Combine(store, FileName));
-        PrivateFiles.FlushDirectory(store);
+        RetryingFileOperations.Delete(Path.Combine(store, FileName));
+        OwnerOnlyFiles.FlushDirectory(store);
     }
 
     /// <summary>
     /// Identifies restored files by their cluster and member IDs, auth revision and last change. Returns null if a cluster has run on the files.
     /// </summary>
-    public static string? BackupOf(EtcdDirectory source)
+    public static string? GetBackupFingerprint(EtcdDirectory source)
     {
         // Only a restore writes a vote in term 1. A bootstrapped etcd has no vote in that term, and its first leader has a later term.
         if (source.Log is not { LastTerm: 1, State: { Term: 1, Vote: not 0 } })
             return null;
-        byte[] last = [];
+        byte[] lastVersion = [];
         BoltCursor versions = source.Database.Read(EtcdDatabase.Keys);
         while (versions.MoveNext())
-            last = [.. versions.Key, .. versions.Value];
+            lastVersion = [.. versions.Key, .. versions.Value];
         ulong authRevision = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(source.Database, EtcdDatabase.Auth), "authRevision");
-        return $"{source.Log.ClusterId:x} {source.Log.NodeId:x} {Math.Max(1, authRevision)} {Convert.ToHexStringLower(SHA256.HashData(last))}";
+        return $"{source.Log.ClusterId:x} {source.Log.NodeId:x} {Math.Max(1, authRevision)} {Convert.ToHexStringLower(SHA256.HashData(lastVersion))}";
     }
 
     public void Write(string store) =>
-        PrivateFiles.Write(Path.Combine(store, FileName), JsonSerializer.SerializeToUtf8Bytes(this, EtcdOriginJson.Default.EtcdOrigin));
+        OwnerOnlyFiles.Write(Path.Combine(store, FileName), JsonSerializer.SerializeToUtf8Bytes(this, EtcdOriginJsonContext.Default.EtcdOrigin));
 
     /// <summary>Returns this record with the database's current modification time if the database is unchanged, otherwise null.</summary>
     public EtcdOrigin? RefreshIfUnchanged(string dataDirectory)
     {
-        FileInfo database = new(DataLayout.EtcdDatabase(dataDirectory));
+        FileInfo database = new(DataDirectoryLayout.EtcdDatabasePath(dataDirectory));
         return database.Length == DatabaseBytes && (database.LastWriteTimeUtc == DatabaseTime || Hash(database) == DatabaseHash)
             ? this with { DatabaseTime = database.LastWriteTimeUtc }
             : null;
@@ -92,4 +92,4 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
 }
 
 [JsonSerializable(typeof(EtcdOrigin))]
-internal sealed partial class EtcdOriginJson : JsonSerializerContext;
+internal sealed partial class EtcdOriginJsonContext : JsonSerializerContext;

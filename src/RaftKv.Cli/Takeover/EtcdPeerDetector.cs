@@ -15,10 +15,10 @@ internal sealed class EtcdPeerDetector(ICertificateSource? certificates)
     [SuppressMessage("Security", "CA5359", Justification = "Nothing is told to whoever answers, and nothing is believed but that it is an etcd.")]
     public async Task<string?> FindVersionAsync(string peerUrl)
     {
-        SslClientAuthenticationOptions security = new() { RemoteCertificateValidationCallback = static (_, _, _, _) => true };
+        SslClientAuthenticationOptions tlsOptions = new() { RemoteCertificateValidationCallback = static (_, _, _, _) => true };
         if (certificates?.CurrentForDialing().Certificate is { } certificate)
-            security.ClientCertificates = new X509CertificateCollection { certificate };
-        using SocketsHttpHandler handler = new() { UseProxy = false, ConnectTimeout = ProbeTimeout, SslOptions = security };
+            tlsOptions.ClientCertificates = new X509CertificateCollection { certificate };
+        using SocketsHttpHandler handler = new() { UseProxy = false, ConnectTimeout = ProbeTimeout, SslOptions = tlsOptions };
         using HttpClient client = new(handler) { Timeout = ProbeTimeout };
         try
         {

@@ -17,7 +17,7 @@ internal static class ExportCommand
     private const string OldLogWarning =
         "If etcd has a --wal-dir, remove the files *.wal in it and move those of member/wal there, or etcd replays its old log.";
 
-    public static Command Create(ToolOutput output, ServerOptions server)
+    public static Command Create(ToolOutput output, ServerConnectionOptions server)
     {
         Option<string> target = new("--output")
         {
@@ -28,16 +28,16 @@ internal static class ExportCommand
         {
             Description = "the data directory of a stopped member; by default, the data comes from a running member",
         };
-        Option<string?> logs = LogFolder.Option();
+        Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
         Option<string> format = ToolOutput.FormatOption();
-        Command command = new("export", "write data directories for etcd, to migrate back") { target, source, logs, format };
+        Command command = new("export", "write data directories for etcd, to migrate back") { target, source, walDirOption, format };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             string folder = parsed.GetValue(target)!;
-            void ReportProgress(long done, long total) => output.Progress("writing", done, total);
+            void ReportProgress(long done, long total) => output.ShowProgress("writing", done, total);
             (IReadOnlyList<string> directories, long revision) = parsed.GetValue(source) is { } directory
-                ? await ExportStoppedAsync(directory, parsed.GetValue(logs), folder, ReportProgress, cancellationToken).ConfigureAwait(false)
+                ? await ExportStoppedAsync(directory, parsed.GetValue(walDirOption), folder, ReportProgress, cancellationToken).ConfigureAwait(false)
                 : await ExportRunningAsync(server.ConnectToOne(parsed), folder, ReportProgress, cancellationToken).ConfigureAwait(false);
             output.ReportDirectories(parsed.GetValue(format)!, "Wrote", directories, revision, OldLogWarning);
         });
@@ -46,21 +46,22 @@ internal static class ExportCommand
 
     // Opens the store as the server would, so that the export includes entries that are only in the log.
     private static async Task<(IReadOnlyList<string> Directories, long Revision)> ExportStoppedAsync(
-        string directory, string? log, string folder, Action<long, long> progress, CancellationToken cancellationToken)
+        string directory, string? walDirectory, string folder, Action<long, long> progress, CancellationToken cancellationToken)
     {
-        if (DataLayout.IsStore(directory))
+        if (DataDirectoryLayout.IsStore(directory))
         {
             throw new IOException($"{directory} is an application's data directory. To create directories for etcd, back up its store and run raftkv "
                 + "snapshot restore.");
         }
         MemberIdentity identity = MemberIdentityFile.Read(directory)
             ?? throw new IOException($"{directory} holds no member: there is no {MemberIdentityFile.Name} in it.");
-        if (EtcdFilesCheck.MayBeNewer(directory, null))
+        if (EtcdFileChangeDetector.MayBeNewerThanStore(directory, null))
         {
             throw new IOException($"The etcd files in {directory} have changed since RaftKv imported them, and an export would lose the changes. To "
                 + "import the changes, start raftkv serve on that directory first.");
         }
-        await using KeyValueStore store = await StoppedMember.OpenAsync(directory, log, identity, cancellationToken).ConfigureAwait(false);
+        await using KeyValueStore store = await OfflineStoreOpener.OpenAsync(
+            directory, walDirectory, identity, cancellationToken).ConfigureAwait(false);
         return await EtcdExport.WriteAsync(store, folder, progress, cancellationToken).ConfigureAwait(false);
     }
 
@@ -73,14 +74,14 @@ internal static class ExportCommand
         string snapshot = Path.TrimEndingDirectorySeparator(folder) + ".snapshot";
         try
         {
-            await using (FileStream file = PrivateFiles.Create(snapshot))
+            await using (FileStream file = OwnerOnlyFiles.Create(snapshot))
                 await connection.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
             using EtcdSnapshotFile content = EtcdSnapshotFile.Open(snapshot, requiresDigest: true);
             return (EtcdFolders.Write(folder, clusterId, members, content, progress), content.Examine().Revision);
         }
         finally
         {
-            BusyFiles.Delete(snapshot);
+            RetryingFileOperations.Delete(snapshot);
         }
     }
 }

@@ -19,9 +19,9 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
     private readonly string _folder;
     private readonly KeyValueStore _store;
 
-    private OfflineStoreCopy(string folder, KeyValueStore store, StateSummary state) => (_folder, _store, State) = (folder, store, state);
+    private OfflineStoreCopy(string folder, KeyValueStore store, StoreStateSummary state) => (_folder, _store, State) = (folder, store, state);
 
-    public StateSummary State { get; }
+    public StoreStateSummary State { get; }
 
     /// <summary>Copies a store and its log into a folder, and opens the copy. Leftovers of an interrupted call are removed first.</summary>
     public static async Task<OfflineStoreCopy> OpenAsync(string original, string? logDirectory, string folder)
@@ -29,10 +29,10 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
         KeyValueStore? store = null;
         try
         {
-            Remove(folder);
-            Copy(original, folder);
-            if (LogFolder.Find(original, logDirectory) is { } log && log != Path.GetFullPath(Path.Combine(original, "wal")))
-                Copy(log, Path.Combine(folder, "wal"));
+            DeleteFolder(folder);
+            CopyFolder(original, folder);
+            if (WalDirectoryLocator.Find(original, logDirectory) is { } log && log != Path.GetFullPath(Path.Combine(original, "wal")))
+                CopyFolder(log, Path.Combine(folder, "wal"));
             ForcedCluster forced = StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = folder }, ClusterName);
             store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
             {
@@ -43,13 +43,13 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
                 RequestTimeout = TimeSpan.FromMinutes(10),
             }).ConfigureAwait(false);
             using StoreImage image = await store.OpenImageAsync().ConfigureAwait(false);
-            return new OfflineStoreCopy(folder, store, StateSummary.Of(EtcdSummary.Of(image)));
+            return new OfflineStoreCopy(folder, store, StoreStateSummary.Of(EtcdSummary.Of(image)));
         }
         catch
         {
             if (store is not null)
                 await store.DisposeAsync().ConfigureAwait(false);
-            Remove(folder);
+            DeleteFolder(folder);
             throw;
         }
     }
@@ -73,30 +73,30 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _store.DisposeAsync().ConfigureAwait(false);
-        Remove(_folder);
+        DeleteFolder(_folder);
     }
 
     /// <summary>Deletes a folder of copies, if it exists.</summary>
-    public static void Remove(string folder)
+    public static void DeleteFolder(string folder)
     {
         if (Directory.Exists(folder))
-            BusyFiles.DeleteDirectory(folder);
+            RetryingFileOperations.DeleteDirectory(folder);
     }
 
     /// <summary>Copies the matching files of a folder, if it exists. Files that disappear during the copy are skipped.</summary>
-    public static void Copy(string from, string to, string pattern = "*")
+    public static void CopyFolder(string from, string to, string pattern = "*")
     {
-        PrivateFiles.CreateDirectory(to);
+        OwnerOnlyFiles.CreateDirectory(to);
         if (!Directory.Exists(from))
             return;
         foreach (string folder in Directory.GetDirectories(from, pattern))
-            Copy(folder, Path.Combine(to, Path.GetFileName(folder)));
+            CopyFolder(folder, Path.Combine(to, Path.GetFileName(folder)));
         foreach (string file in Directory.GetFiles(from, pattern).Order(StringComparer.Ordinal))
         {
             try
             {
                 using FileStream source = new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
-                using FileStream copy = PrivateFiles.Create(Path.Combine(to, Path.GetFileName(file)));
+                using FileStream copy = OwnerOnlyFiles.Create(Path.Combine(to, Path.GetFileName(file)));
                 source.CopyTo(copy);
             }
             catch (FileNotFoundException)

@@ -23,11 +23,11 @@ internal static class TakeoverStoreBuilder
                 source.Database.Path, $"belongs to member {source.Log.NodeId:x}, which was removed from its cluster; start with an empty directory.");
         }
         MemberIdentity identity = new(
-            IdentityResolver.FirstStoreName,
+            MemberIdentityResolver.InitialClusterName,
             EtcdIds.Node(source.Log.NodeId).Value,
             false,
             source.Members.Members.ToDictionary(
-                member => EtcdIds.Node(member.Id).Value, member => MemberEndPoint.Format(UrlList.ToDialAddress(member.PeerUrls[0]))));
+                member => EtcdIds.Node(member.Id).Value, member => MemberEndPoint.Format(EtcdUrlParser.ToDialAddress(member.PeerUrls[0]))));
         KeyValueStoreOptions options = new()
         {
             DataDirectory = folder,
@@ -44,7 +44,7 @@ internal static class TakeoverStoreBuilder
 
     /// <summary>Refuses a store that would reject all puts. A negative quota means that there is none.</summary>
     /// <exception cref="IOException">The store is not below the quota.</exception>
-    public static void RequireQuota(EtcdSummary summary, long quotaBytes, bool activatesFormats)
+    public static void RequireBelowQuota(EtcdSummary summary, long quotaBytes, bool activatesFormats)
     {
         if (quotaBytes < 0 || summary.StoreBytesUsed < quotaBytes)
             return;

@@ -4,22 +4,22 @@ namespace RaftKv.Cli.Tools;
 internal static class AtomicFile
 {
     /// <summary>Writes the file durably. A failure leaves any existing file unchanged, and leaves no partial file.</summary>
-    public static async Task WriteAsync(string path, Func<FileStream, Task> fill)
+    public static async Task WriteAsync(string path, Func<FileStream, Task> writeContent)
     {
-        string part = path + ".part";
-        FileStream file = PrivateFiles.Create(part);
+        string partialPath = path + ".part";
+        FileStream file = OwnerOnlyFiles.Create(partialPath);
         try
         {
             await using (file)
             {
-                await fill(file).ConfigureAwait(false);
-                PrivateFiles.Flush(file);
+                await writeContent(file).ConfigureAwait(false);
+                OwnerOnlyFiles.Flush(file);
             }
-            PrivateFiles.Move(part, path);
+            OwnerOnlyFiles.Move(partialPath, path);
         }
         finally
         {
-            BusyFiles.Delete(part);
+            RetryingFileOperations.Delete(partialPath);
         }
     }
 }

@@ -8,7 +8,7 @@ namespace RaftKv.Cli.Tools;
 /// <summary>The output of a command: results as text or JSON, and progress if the error stream is a terminal.</summary>
 internal sealed class ToolOutput(TextWriter output, TextWriter errors)
 {
-    private const int Percent = 100;
+    private const int FullPercent = 100;
 
     private static readonly JsonSerializerOptions JsonOptions = new()
     {
@@ -54,7 +54,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     }
 
     /// <summary>Formats one value as JSON, for output that is streamed.</summary>
-    public static string Json(JsonNode value) => value.ToJsonString(JsonOptions);
+    public static string FormatJson(JsonNode value) => value.ToJsonString(JsonOptions);
 
     /// <summary>Reports the directories that were written.</summary>
     public void ReportDirectories(string format, string verb, IReadOnlyList<string> directories, long? revision, string? note = null)
@@ -69,7 +69,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     }
 
     /// <summary>Writes a line with control characters escaped.</summary>
-    public void WriteLine(string line) => output.WriteLine(TerminalText.Escape(line, keepsLines: true));
+    public void WriteLine(string line) => output.WriteLine(TerminalEscaper.Escape(line, keepsLines: true));
 
     /// <summary>Writes data unchanged, for a pipe or a file.</summary>
     public void WriteRawLine(string data) => output.WriteLine(data);
@@ -78,9 +78,9 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     public void Write(string text) => output.Write(text);
 
     /// <summary>Writes a table with a header. Empty columns are omitted unless <c>showsEmpty</c> is set.</summary>
-    public void Table(IReadOnlyList<JsonObject> rows, string[] columns, bool showsEmpty = false)
+    public void WriteTable(IReadOnlyList<JsonObject> rows, string[] columns, bool showsEmpty = false)
     {
-        static string Cell(JsonObject row, string name) => TerminalText.Escape($"{row[name]}");
+        static string Cell(JsonObject row, string name) => TerminalEscaper.Escape($"{row[name]}");
         string[] names = [.. columns.Where(name => showsEmpty || rows.Any(row => $"{row[name]}".Length > 0))];
         int[] widths = [.. names.Select(name => rows.Select(row => Cell(row, name).Length).Append(name.Length).Max())];
         string Line(Func<string, string> cell) => string.Join("  ", names.Select((name, index) => cell(name).PadRight(widths[index]))).TrimEnd();
@@ -97,7 +97,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     {
         if (!_isErrorTerminal || Console.IsInputRedirected)
             return false;
-        errors.Write($"{TerminalText.Escape(warning, keepsLines: true)}\nContinue? [y/N] ");
+        errors.Write($"{TerminalEscaper.Escape(warning, keepsLines: true)}\nContinue? [y/N] ");
         return Console.ReadLine()?.Trim() is "y" or "Y" or "yes";
     }
 
@@ -112,16 +112,17 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     public void ShowWaiting(string reason)
     {
         if (_isErrorTerminal && reason != _lastWaitReason)
-            errors.WriteLine($"waiting: {TerminalText.Escape(_lastWaitReason = reason)}");
+            errors.WriteLine($"waiting: {TerminalEscaper.Escape(_lastWaitReason = reason)}");
     }
 
     /// <summary>Writes a line to the error stream, below any unfinished line of progress.</summary>
-    public void WriteNotice(string line) => errors.WriteLine($"{(_lastPercent is >= 0 and < Percent ? "\n" : "")}{TerminalText.Escape(line)}");
+    public void WriteErrorLine(string line) =>
+        errors.WriteLine($"{(_lastPercent is >= 0 and < FullPercent ? "\n" : "")}{TerminalEscaper.Escape(line)}");
 
     /// <summary>Shows progress on a terminal.</summary>
-    public void Progress(string label, long done, long total)
+    public void ShowProgress(string label, long done, long total)
     {
-        long percent = total <= 0 ? Percent : done * Percent / total;
+        long percent = total <= 0 ? FullPercent : done * FullPercent / total;
         if (!_isErrorTerminal || percent == _lastPercent)
             return;
         _lastPercent = percent;

@@ -14,13 +14,13 @@ public sealed class ClusterAdministration
 {
     private const int ChecksumBytes = 32;
 
-    private readonly ConnectionSet _connections;
-    private readonly CallRunner _calls;
-    private readonly ClientLogin _login;
+    private readonly EndpointBalancer _connections;
+    private readonly RetryingCallRunner _callRunner;
+    private readonly ClientAuthenticator _authenticator;
 
-    internal ClusterAdministration(ConnectionSet connections, CallRunner calls, ClientLogin login)
+    internal ClusterAdministration(EndpointBalancer connections, RetryingCallRunner calls, ClientAuthenticator authenticator)
     {
-        (_connections, _calls, _login) = (connections, calls, login);
+        (_connections, _callRunner, _authenticator) = (connections, calls, authenticator);
         Users = new UserAdministration(calls);
     }
 
@@ -37,11 +37,11 @@ public sealed class ClusterAdministration
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(bool serializable, CancellationToken cancellationToken = default)
     {
         MemberListRequest request = new() { Linearizable = !serializable };
-        MemberListResponse response = await _calls.RunAsync(
+        MemberListResponse response = await _callRunner.RunAsync(
             serializable ? CallKind.LocalRead : CallKind.Read,
-            attempt => attempt.Endpoint.Members.MemberListAsync(request, attempt.Options).ResponseAsync,
+            attempt => attempt.Endpoint.ClusterClient.MemberListAsync(request, attempt.Options).ResponseAsync,
             cancellationToken).ConfigureAwait(false);
-        return [.. response.Members.Select(Read)];
+        return [.. response.Members.Select(ToClusterMember)];
     }
 
     /// <summary>Adds a member. Start the member after this call.</summary>
@@ -51,29 +51,30 @@ public sealed class ClusterAdministration
     public async Task<ClusterMember> AddMemberAsync(string peerUrl, bool isLearner = false, CancellationToken cancellationToken = default)
     {
         MemberAddRequest request = new() { PeerURLs = { peerUrl }, IsLearner = isLearner };
-        MemberAddResponse added = await _calls.RunAsync(
-            CallKind.Write, attempt => attempt.Endpoint.Members.MemberAddAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+        MemberAddResponse added = await _callRunner.RunAsync(
+            CallKind.Write, attempt => attempt.Endpoint.ClusterClient.MemberAddAsync(request, attempt.Options).ResponseAsync, cancellationToken)
             .ConfigureAwait(false);
-        return Read(added.Member);
+        return ToClusterMember(added.Member);
     }
 
     /// <summary>Removes a member permanently.</summary>
-    public async Task RemoveMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _calls.RunAsync(
+    public async Task RemoveMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _callRunner.RunAsync(
         CallKind.Write,
-        attempt => attempt.Endpoint.Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, attempt.Options).ResponseAsync,
+        attempt => attempt.Endpoint.ClusterClient.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
     /// <summary>Promotes a learner that has caught up to a voter.</summary>
-    public async Task PromoteMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _calls.RunAsync(
+    public async Task PromoteMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _callRunner.RunAsync(
         CallKind.Write,
-        attempt => attempt.Endpoint.Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, attempt.Options).ResponseAsync,
+        attempt => attempt.Endpoint.ClusterClient.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
     /// <summary>Changes a member's peer URL.</summary>
-    public async Task MoveMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken = default) => await _calls.RunAsync(
-        CallKind.Repeatable,
+    public async Task MoveMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken = default) => await _callRunner.RunAsync(
+        CallKind.RetryableWrite,
         attempt =>
-            attempt.Endpoint.Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { peerUrl } }, attempt.Options).ResponseAsync,
+            attempt.Endpoint.ClusterClient.MemberUpdateAsync(
+                new MemberUpdateRequest { ID = id, PeerURLs = { peerUrl } }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
     /// <summary>Transfers leadership to a voter. The current leader must be one of the client's endpoints.</summary>
@@ -86,8 +87,8 @@ public sealed class ClusterAdministration
                 ?? new RaftKvException("None of the endpoints is the leader. Add the leader's address to the endpoints, or wait until a leader is "
                     + "elected.", WriteOutcome.NotApplied) { Error = RaftKvError.NotLeader };
         MoveLeaderRequest request = new() { TargetID = id };
-        await _calls.RunAsync(
-            CallKind.Write, attempt => attempt.Endpoint.Maintenance.MoveLeaderAsync(request, attempt.Options).ResponseAsync, endpoint,
+        await _callRunner.RunAsync(
+            CallKind.Write, attempt => attempt.Endpoint.MaintenanceClient.MoveLeaderAsync(request, attempt.Options).ResponseAsync, endpoint,
             cancellationToken)
             .ConfigureAwait(false);
     }
@@ -111,23 +112,25 @@ public sealed class ClusterAdministration
     {
         FactsRequest request = new() { WithHashes = withHashes };
         return (await CallExtensionAsync(
-            CallKind.LocalRead, attempt => attempt.Endpoint.Facts.CollectAsync(request, attempt.Options).ResponseAsync, "provides no diagnostic data",
+            CallKind.LocalRead, attempt => attempt.Endpoint.FactsClient.CollectAsync(request, attempt.Options).ResponseAsync,
+            "provides no diagnostic data",
             cancellationToken).ConfigureAwait(false)).Json;
     }
 
     /// <summary>Starts an erasure, and returns its progress as JSON.</summary>
     internal async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Write, attempt => attempt.Endpoint.Erasures.EraseAsync(new() { Force = isForced }, attempt.Options).ResponseAsync, "cannot erase",
+        CallKind.Write, attempt => attempt.Endpoint.ErasuresClient.EraseAsync(new() { Force = isForced }, attempt.Options).ResponseAsync,
+        "cannot erase",
         cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Dismisses former members, and returns the progress of the last erasure as JSON.</summary>
-    internal async Task<string> DismissAsync(long[] members, CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Write, attempt => attempt.Endpoint.Erasures.DismissAsync(new() { Members = { members } }, attempt.Options).ResponseAsync,
+    internal async Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken) => (await CallExtensionAsync(
+        CallKind.Write, attempt => attempt.Endpoint.ErasuresClient.DismissAsync(new() { Members = { members } }, attempt.Options).ResponseAsync,
         "cannot dismiss former members", cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Returns the progress of the last erasure as JSON.</summary>
     internal async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Read, static attempt => attempt.Endpoint.Erasures.StatusAsync(new(), attempt.Options).ResponseAsync, "cannot erase",
+        CallKind.Read, static attempt => attempt.Endpoint.ErasuresClient.StatusAsync(new(), attempt.Options).ResponseAsync, "cannot erase",
         cancellationToken)
         .ConfigureAwait(false)).Json;
 
@@ -159,20 +162,20 @@ public sealed class ClusterAdministration
     public async Task<long> BackupWithProgressAsync(Stream destination, Action<long, long>? progress, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
-        EndpointConnection endpoint = await _calls.RunAsync(
+        EndpointConnection endpoint = await _callRunner.RunAsync(
             CallKind.LocalRead, static attempt => Task.FromResult(attempt.Endpoint), cancellationToken)
             .ConfigureAwait(false);
         try
         {
-            Metadata headers = (await _login.GetAsync(endpoint, cancellationToken).ConfigureAwait(false)).LeaderOptional;
+            Metadata headers = (await _authenticator.GetHeadersAsync(endpoint, cancellationToken).ConfigureAwait(false)).LeaderOptionalMetadata;
             using AsyncServerStreamingCall<SnapshotResponse> call =
-                endpoint.Maintenance.Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
+                endpoint.MaintenanceClient.Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
             return await CopyAsync(call.ResponseStream, destination, progress, cancellationToken).ConfigureAwait(false);
         }
         catch (RpcException error)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            throw CallRunner.CreateException(endpoint, error, RpcErrors.Classify(error), mayHaveHappened: false);
+            throw RetryingCallRunner.CreateException(endpoint, error, RpcErrorClassifier.Classify(error), mayHaveHappened: false);
         }
     }
 
@@ -181,22 +184,22 @@ public sealed class ClusterAdministration
         IAsyncStreamReader<SnapshotResponse> parts, Stream destination, Action<long, long>? progress, CancellationToken cancellationToken)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        ByteString last = ByteString.Empty;
+        ByteString lastChunk = ByteString.Empty;
         long length = 0;
         while (await parts.MoveNext(cancellationToken).ConfigureAwait(false))
         {
-            hash.AppendData(last.Span);
-            last = parts.Current.Blob;
-            length += last.Length;
-            await destination.WriteAsync(last.Memory, cancellationToken).ConfigureAwait(false);
+            hash.AppendData(lastChunk.Span);
+            lastChunk = parts.Current.Blob;
+            length += lastChunk.Length;
+            await destination.WriteAsync(lastChunk.Memory, cancellationToken).ConfigureAwait(false);
             progress?.Invoke(length, length + (long)parts.Current.RemainingBytes);
         }
-        return last.Length == ChecksumBytes && last.Span.SequenceEqual(hash.GetHashAndReset())
+        return lastChunk.Length == ChecksumBytes && lastChunk.Span.SequenceEqual(hash.GetHashAndReset())
             ? length
             : throw new InvalidDataException("The backup was damaged in transit: its checksum does not match. Take it again.");
     }
 
-    private static ClusterMember Read(Member member) => new()
+    private static ClusterMember ToClusterMember(Member member) => new()
     {
         Id = member.ID,
         Name = member.Name,
@@ -211,8 +214,8 @@ public sealed class ClusterAdministration
         {
             if (!waits)
                 await endpoint.EnsureConnectedAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
-            StatusResponse status = await _calls.RunAsync(
-                CallKind.LocalRead, attempt => attempt.Endpoint.Maintenance.StatusAsync(new StatusRequest(), attempt.Options).ResponseAsync,
+            StatusResponse status = await _callRunner.RunAsync(
+                CallKind.LocalRead, attempt => attempt.Endpoint.MaintenanceClient.StatusAsync(new StatusRequest(), attempt.Options).ResponseAsync,
                 endpoint, cancellationToken).ConfigureAwait(false);
             return new EndPointStatus
             {
@@ -237,13 +240,13 @@ public sealed class ClusterAdministration
         catch (RpcException error)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            RaftKvException failure = CallRunner.CreateException(endpoint, error, RpcErrors.Classify(error), mayHaveHappened: false);
+            RaftKvException failure = RetryingCallRunner.CreateException(endpoint, error, RpcErrorClassifier.Classify(error), mayHaveHappened: false);
             return new EndPointStatus { EndPoint = endpoint.Address, Failure = failure };
         }
     }
 
-    private async Task<AlarmResponse> AlarmAsync(AlarmRequest request, CancellationToken cancellationToken) => await _calls.RunAsync(
-        CallKind.Repeatable, attempt => attempt.Endpoint.Maintenance.AlarmAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+    private async Task<AlarmResponse> AlarmAsync(AlarmRequest request, CancellationToken cancellationToken) => await _callRunner.RunAsync(
+        CallKind.RetryableWrite, attempt => attempt.Endpoint.MaintenanceClient.AlarmAsync(request, attempt.Options).ResponseAsync, cancellationToken)
         .ConfigureAwait(false);
 
     // Makes a call that etcd's API does not have.
@@ -252,7 +255,7 @@ public sealed class ClusterAdministration
     {
         try
         {
-            return await _calls.RunAsync(kind, call, cancellationToken).ConfigureAwait(false);
+            return await _callRunner.RunAsync(kind, call, cancellationToken).ConfigureAwait(false);
         }
         catch (RaftKvException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {

@@ -9,32 +9,32 @@ namespace RaftKv.Client.Calls;
 internal sealed class AsyncMutex(Scheduler scheduler)
 {
     // Completes when every earlier caller has released the lock or stopped waiting.
-    private Task _last = Task.CompletedTask;
+    private Task _lastRelease = Task.CompletedTask;
 
     /// <summary>Waits for the lock. Dispose of the result to release it.</summary>
     public async Task<IDisposable> AcquireAsync(CancellationToken cancellationToken)
     {
-        Ticket ticket = new(scheduler);
-        Task earlier = Interlocked.Exchange(ref _last, ticket.Task);
+        Releaser releaser = new(scheduler);
+        Task previousRelease = Interlocked.Exchange(ref _lastRelease, releaser.Task);
         try
         {
-            await earlier.WaitAsync(cancellationToken).ConfigureAwait(false);
-            return ticket;
+            await previousRelease.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return releaser;
         }
         catch (OperationCanceledException)
         {
-            _ = ReleaseAfterAsync(earlier, ticket);
+            _ = ReleaseAfterAsync(previousRelease, releaser);
             throw;
         }
     }
 
-    private static async Task ReleaseAfterAsync(Task earlier, Ticket ticket)
+    private static async Task ReleaseAfterAsync(Task previousRelease, Releaser releaser)
     {
-        await earlier.ConfigureAwait(false);
-        ticket.Dispose();
+        await previousRelease.ConfigureAwait(false);
+        releaser.Dispose();
     }
 
-    private sealed class Ticket(Scheduler scheduler) : TaskCompletionSource, IDisposable
+    private sealed class Releaser(Scheduler scheduler) : TaskCompletionSource, IDisposable
     {
         public void Dispose() => scheduler.Post(() => TrySetResult());
     }

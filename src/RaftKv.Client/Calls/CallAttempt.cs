@@ -13,10 +13,10 @@ internal enum CallKind : byte
     Read,
 
     /// <summary>Renews a lease. It is retried like a read, but does not wait for a probe, which may be stuck behind other requests.</summary>
-    Renewal,
+    LeaseRenewal,
 
     /// <summary>A write that may be retried even if its outcome is unknown. The caller knows how to interpret the response to a retry.</summary>
-    Repeatable,
+    RetryableWrite,
 
     /// <summary>A write that is retried only if it was definitely not applied.</summary>
     Write,

@@ -11,11 +11,11 @@ namespace RaftKv.Client.Calls;
 /// </remarks>
 /// <param name="calls">Sends the requests.</param>
 /// <param name="time">The client's clock.</param>
-internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
+internal sealed class ReadBatcher(RetryingCallRunner calls, TimeProvider time)
 {
     /// <summary>The number of requests in flight at which reads begin to be batched.</summary>
     /// <remarks>With a value of 1, a hundred concurrent callers are served a third slower. With a thousand callers, it makes no difference.</remarks>
-    public const int RequestsMax = 4;
+    public const int InFlightRequestsMax = 4;
 
     // The servers' default limit for the operations in a transaction.
     private const int BatchSizeMax = 128;
@@ -32,7 +32,7 @@ internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
     private int _inFlight;
     private long _lastProgressAt;
     private int _batchSizeMax = BatchSizeMax;
-    private int _valueBytes;
+    private int _averageValueBytes;
 
     /// <summary>
     /// Whether a read may be batched. Serializable reads need no leader, and reads at a revision can fail, so both are sent individually.
@@ -70,7 +70,7 @@ internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
         lock (_lock)
         {
             bool isStuck = IsStuck(startedAt);
-            if (_inFlight < RequestsMax || _batchSizeMax == 0)
+            if (_inFlight < InFlightRequestsMax || _batchSizeMax == 0)
             {
                 _inFlight++;
                 _lastProgressAt = startedAt;
@@ -113,7 +113,7 @@ internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
         {
             long now = time.GetTimestamp();
             // More requests than the limit means that an extra one was started during a stall. It has taken over this request's slot.
-            bool isReplaced = _inFlight > RequestsMax && !IsStuck(now);
+            bool isReplaced = _inFlight > InFlightRequestsMax && !IsStuck(now);
             _lastProgressAt = now;
             if (_waiting.Count > 0 && !isReplaced)
                 return false;
@@ -126,7 +126,7 @@ internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
     {
         lock (_lock)
         {
-            int countMax = Math.Clamp(TargetResponseBytes / Math.Max(1, _valueBytes), 1, Math.Max(1, _batchSizeMax));
+            int countMax = Math.Clamp(TargetResponseBytes / Math.Max(1, _averageValueBytes), 1, Math.Max(1, _batchSizeMax));
             List<WaitingRead> batch = [];
             while (batch.Count < countMax && _waiting.TryDequeue(out WaitingRead? read))
             {
@@ -147,10 +147,11 @@ internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
         try
         {
             TxnResponse response = await calls.RunAsync(
-                CallKind.Read, attempt => attempt.Endpoint.Keys.TxnAsync(request, attempt.Options).ResponseAsync, endpoint: null, reads[0].StartedAt,
+                CallKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, endpoint: null,
+                reads[0].StartedAt,
                 CancellationToken.None).ConfigureAwait(false);
             long valueBytes = 0;
-            using DedicatedThread.Scope completing = _scheduler.Enter();
+            using DedicatedThread.Scope schedulerScope = _scheduler.EnterContext();
             for (int index = 0; index < reads.Count; index++)
             {
                 RangeResponse found = response.Responses[index].ResponseRange;
@@ -158,12 +159,12 @@ internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
                 valueBytes += found.Kvs.Count == 0 ? 0 : found.Kvs[0].Value.Length;
                 reads[index].TrySetResult(found);
             }
-            Volatile.Write(ref _valueBytes, (int)(valueBytes / reads.Count));
+            Volatile.Write(ref _averageValueBytes, (int)(valueBytes / reads.Count));
         }
         catch (Exception error)
         {
             AdjustBatchLimits(error, reads.Count);
-            using DedicatedThread.Scope completing = _scheduler.Enter();
+            using DedicatedThread.Scope schedulerScope = _scheduler.EnterContext();
             foreach (WaitingRead read in reads)
             {
                 if (error is RaftKvException { Error: RaftKvError.Timeout or RaftKvError.NoLeader or RaftKvError.Busy }
@@ -184,12 +185,12 @@ internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
         }
         else if (error is RaftKvException { Error: RaftKvError.AnswerTooLarge })
         {
-            Volatile.Write(ref _valueBytes, TargetResponseBytes);
+            Volatile.Write(ref _averageValueBytes, TargetResponseBytes);
         }
     }
 
     private ValueTask<RangeResponse> SendSingleAsync(RangeRequest request, long startedAt, CancellationToken cancellationToken) => calls.RunAsync(
-        CallKind.Read, attempt => attempt.Endpoint.Keys.RangeAsync(request, attempt.Options).ResponseAsync, endpoint: null, startedAt,
+        CallKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, endpoint: null, startedAt,
         cancellationToken);
 
     /// <summary>A read that waits for a batch. A null result means that it must be retried alone.</summary>
@@ -201,7 +202,7 @@ internal sealed class ReadBatcher(CallRunner calls, TimeProvider time)
 
         public void Cancel(CancellationToken cancellationToken)
         {
-            using (scheduler.Enter())
+            using (scheduler.EnterContext())
                 TrySetCanceled(cancellationToken);
         }
     }

@@ -29,49 +29,49 @@ internal sealed class EndpointConnection : IDisposable
     private long _backoffStartedAt;
     private long _failures;
 
-    public EndpointConnection(Uri address, RaftKvClientOptions options, ChannelFactory channels, TimeProvider time, ILogger log)
+    public EndpointConnection(Uri address, RaftKvClientOptions options, ChannelFactory channelFactory, TimeProvider time, ILogger log)
     {
         _log = log;
         Address = address.GetLeftPart(UriPartial.Authority);
         _time = time;
         _probeTimeout = options.RequestTimeout;
-        _channel = channels(address, InvalidateProbe);
-        _renewalChannel = channels(address, InvalidateProbe);
-        Renewals = new Lease.LeaseClient(_renewalChannel.Invoker);
+        _channel = channelFactory(address, InvalidateProbe);
+        _renewalChannel = channelFactory(address, InvalidateProbe);
+        LeaseRenewalClient = new Lease.LeaseClient(_renewalChannel.Invoker);
         CallInvoker invoker = _channel.Invoker;
-        Keys = new KV.KVClient(invoker);
-        Writes = new Writes.WritesClient(invoker);
-        Leases = new Lease.LeaseClient(invoker);
-        Watches = new Etcd.Wire.Watch.WatchClient(invoker);
-        Users = new Auth.AuthClient(invoker);
-        Members = new Cluster.ClusterClient(invoker);
-        Maintenance = new Etcd.Wire.Maintenance.MaintenanceClient(invoker);
-        Facts = new Facts.FactsClient(invoker);
-        Erasures = new Erasures.ErasuresClient(invoker);
+        KvClient = new KV.KVClient(invoker);
+        WritesClient = new Writes.WritesClient(invoker);
+        LeaseClient = new Lease.LeaseClient(invoker);
+        WatchClient = new Etcd.Wire.Watch.WatchClient(invoker);
+        AuthClient = new Auth.AuthClient(invoker);
+        ClusterClient = new Cluster.ClusterClient(invoker);
+        MaintenanceClient = new Etcd.Wire.Maintenance.MaintenanceClient(invoker);
+        FactsClient = new Facts.FactsClient(invoker);
+        ErasuresClient = new Erasures.ErasuresClient(invoker);
     }
 
     public string Address { get; }
 
-    public KV.KVClient Keys { get; }
+    public KV.KVClient KvClient { get; }
 
-    public Writes.WritesClient Writes { get; }
+    public Writes.WritesClient WritesClient { get; }
 
-    public Lease.LeaseClient Leases { get; }
+    public Lease.LeaseClient LeaseClient { get; }
 
     /// <summary>Renews leases over a connection of its own, opened on first use, so that a renewal never waits behind other requests.</summary>
-    public Lease.LeaseClient Renewals { get; }
+    public Lease.LeaseClient LeaseRenewalClient { get; }
 
-    public Etcd.Wire.Watch.WatchClient Watches { get; }
+    public Etcd.Wire.Watch.WatchClient WatchClient { get; }
 
-    public Auth.AuthClient Users { get; }
+    public Auth.AuthClient AuthClient { get; }
 
-    public Cluster.ClusterClient Members { get; }
+    public Cluster.ClusterClient ClusterClient { get; }
 
-    public Etcd.Wire.Maintenance.MaintenanceClient Maintenance { get; }
+    public Etcd.Wire.Maintenance.MaintenanceClient MaintenanceClient { get; }
 
-    public Facts.FactsClient Facts { get; }
+    public Facts.FactsClient FactsClient { get; }
 
-    public Erasures.ErasuresClient Erasures { get; }
+    public Erasures.ErasuresClient ErasuresClient { get; }
 
     /// <summary>Whether the endpoint is in backoff after a failure. Other endpoints are then preferred.</summary>
     public bool IsInBackoff => Volatile.Read(ref _failures) is > 0 and var failures
@@ -81,7 +81,7 @@ internal sealed class EndpointConnection : IDisposable
     public bool IsConnected => _probe is { IsCompletedSuccessfully: true, Result: null };
 
     /// <summary>Starts a probe in the background.</summary>
-    public void ProbeInBackground() => _ = Probe();
+    public void ProbeInBackground() => _ = GetOrStartProbe();
 
     /// <summary>Waits until the server has responded to a probe.</summary>
     /// <exception cref="RpcException">The probe failed or timed out.</exception>
@@ -90,7 +90,7 @@ internal sealed class EndpointConnection : IDisposable
         Exception? failure;
         try
         {
-            failure = await Probe().WaitAsync(timeout, _time, cancellationToken).ConfigureAwait(false);
+            failure = await GetOrStartProbe().WaitAsync(timeout, _time, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is TimeoutException or OperationCanceledException)
         {
@@ -138,7 +138,7 @@ internal sealed class EndpointConnection : IDisposable
         }
     }
 
-    private Task<Exception?> Probe()
+    private Task<Exception?> GetOrStartProbe()
     {
         lock (_lock)
             return _probe is { } probe && (!probe.IsCompleted || IsConnected) ? probe : _probe = ProbeAsync();

@@ -5,21 +5,21 @@ namespace RaftKv.Client.Messages;
 /// <summary>A key range in etcd's encoding. An empty end means a single key, and a single zero byte means no upper bound.</summary>
 internal readonly record struct EtcdKeyRange(ByteString Key, ByteString End)
 {
-    private static readonly ByteString Zero = ByteString.CopyFrom(0);
-    private static readonly ByteString AfterZero = ByteString.CopyFrom(0, 0);
+    private static readonly ByteString ZeroByte = ByteString.CopyFrom(0);
+    private static readonly ByteString TwoZeroBytes = ByteString.CopyFrom(0, 0);
 
     public static EtcdKeyRange Of(KeyRange range)
     {
-        RequestChecks.Check(range);
+        ClientRequestValidator.Check(range);
         ByteString key = ByteString.CopyFrom(range.Start.Span);
         if (range.IsSingle)
             return new EtcdKeyRange(key, ByteString.Empty);
         if (range.End is not { } end)
-            return new EtcdKeyRange(key, Zero);
+            return new EtcdKeyRange(key, ZeroByte);
         if (!IsEmpty(range))
             return new EtcdKeyRange(key, ByteString.CopyFrom(end.Span));
         // Encode an empty range as [start, start). Its original end could be mistaken for the marker of a single key or an unbounded range.
-        key = key.Equals(Zero) ? AfterZero : key;
+        key = key.Equals(ZeroByte) ? TwoZeroBytes : key;
         return new EtcdKeyRange(key, key);
     }
 

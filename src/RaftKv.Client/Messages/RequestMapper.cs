@@ -11,33 +11,33 @@ internal static class RequestMapper
 {
     private static readonly RangeOptions DefaultOptions = new();
 
-    public static RangeRequest Range(KeyRange range, RangeOptions? options)
+    public static RangeRequest ToRangeRequest(KeyRange range, RangeOptions? options)
     {
-        RangeOptions read = options ?? DefaultOptions;
-        RequestChecks.Check(read);
-        EtcdKeyRange interval = EtcdKeyRange.Of(range);
+        RangeOptions rangeOptions = options ?? DefaultOptions;
+        ClientRequestValidator.Check(rangeOptions);
+        EtcdKeyRange wireRange = EtcdKeyRange.Of(range);
         return new RangeRequest
         {
-            Key = interval.Key,
-            RangeEnd = interval.End,
-            Limit = read.Limit,
-            Revision = read.Revision,
+            Key = wireRange.Key,
+            RangeEnd = wireRange.End,
+            Limit = rangeOptions.Limit,
+            Revision = rangeOptions.Revision,
             // The two enums have the same values.
-            SortTarget = (RangeRequest.Types.SortTarget)read.SortBy,
-            SortOrder = read.Descending ? RangeRequest.Types.SortOrder.Descend
-                : read.SortBy != SortBy.Key ? RangeRequest.Types.SortOrder.Ascend
+            SortTarget = (RangeRequest.Types.SortTarget)rangeOptions.SortBy,
+            SortOrder = rangeOptions.Descending ? RangeRequest.Types.SortOrder.Descend
+                : rangeOptions.SortBy != SortBy.Key ? RangeRequest.Types.SortOrder.Ascend
                 : RangeRequest.Types.SortOrder.None,
-            Serializable = read.Serializable,
-            KeysOnly = read.KeysOnly,
-            CountOnly = read.CountOnly,
-            MinModRevision = read.ModRevisionMin,
-            MaxModRevision = read.ModRevisionMax,
-            MinCreateRevision = read.CreateRevisionMin,
-            MaxCreateRevision = read.CreateRevisionMax,
+            Serializable = rangeOptions.Serializable,
+            KeysOnly = rangeOptions.KeysOnly,
+            CountOnly = rangeOptions.CountOnly,
+            MinModRevision = rangeOptions.ModRevisionMin,
+            MaxModRevision = rangeOptions.ModRevisionMax,
+            MinCreateRevision = rangeOptions.CreateRevisionMin,
+            MaxCreateRevision = rangeOptions.CreateRevisionMax,
         };
     }
 
-    public static PutRequest Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options) => new()
+    public static PutRequest ToPutRequest(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options) => new()
     {
         Key = ByteString.CopyFrom(key.Span),
         Value = ByteString.CopyFrom(value.Span),
@@ -47,13 +47,13 @@ internal static class RequestMapper
         IgnoreLease = options?.KeepsLease ?? false,
     };
 
-    public static DeleteRangeRequest Delete(KeyRange range, bool returnPrevious)
+    public static DeleteRangeRequest ToDeleteRequest(KeyRange range, bool returnPrevious)
     {
-        EtcdKeyRange interval = EtcdKeyRange.Of(range);
-        return new DeleteRangeRequest { Key = interval.Key, RangeEnd = interval.End, PrevKv = returnPrevious };
+        EtcdKeyRange wireRange = EtcdKeyRange.Of(range);
+        return new DeleteRangeRequest { Key = wireRange.Key, RangeEnd = wireRange.End, PrevKv = returnPrevious };
     }
 
-    public static TxnRequest Transact(Transaction transaction)
+    public static TxnRequest ToTxnRequest(Transaction transaction)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         TxnRequest request = new();
@@ -77,20 +77,20 @@ internal static class RequestMapper
                 IgnoreLease = put.KeepsLease,
             },
         },
-        DeleteOperation delete => new RequestOp { RequestDeleteRange = Delete(delete.Keys, delete.ReturnPrevious) },
-        RangeOperation range => new RequestOp { RequestRange = Range(range.Keys, range.Options) },
-        TransactionOperation nested => new RequestOp { RequestTxn = Transact(nested.Transaction) },
+        DeleteOperation delete => new RequestOp { RequestDeleteRange = ToDeleteRequest(delete.Keys, delete.ReturnPrevious) },
+        RangeOperation range => new RequestOp { RequestRange = ToRangeRequest(range.Keys, range.Options) },
+        TransactionOperation nested => new RequestOp { RequestTxn = ToTxnRequest(nested.Transaction) },
         null => throw new ArgumentNullException(nameof(operation)),
         _ => throw new UnreachableException(),
     };
 
     private static Etcd.Wire.Compare ToWire(Compare compare)
     {
-        EtcdKeyRange interval = EtcdKeyRange.Of(compare.Keys);
+        EtcdKeyRange wireRange = EtcdKeyRange.Of(compare.Keys);
         Etcd.Wire.Compare message = new()
         {
-            Key = interval.Key,
-            RangeEnd = interval.End,
+            Key = wireRange.Key,
+            RangeEnd = wireRange.End,
             Result = compare.Relation switch
             {
                 CompareRelation.Equal => Etcd.Wire.Compare.Types.CompareResult.Equal,

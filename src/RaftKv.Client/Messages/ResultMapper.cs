@@ -9,7 +9,7 @@ namespace RaftKv.Client.Messages;
 /// <summary>Converts etcd's responses to the store's types. Message bytes are never modified, so they are shared instead of copied.</summary>
 internal static class ResultMapper
 {
-    public static KeyValue Pair(Etcd.Wire.KeyValue pair) => new()
+    public static KeyValue ToKeyValue(Etcd.Wire.KeyValue pair) => new()
     {
         Key = pair.Key.Memory,
         Value = pair.Value.Memory,
@@ -19,46 +19,46 @@ internal static class ResultMapper
         Lease = pair.Lease,
     };
 
-    public static PutResult Put(PutResponse response, long revision) =>
-        new() { Revision = revision, Previous = response.PrevKv is { } previous ? Pair(previous) : null };
+    public static PutResult ToPutResult(PutResponse response, long revision) =>
+        new() { Revision = revision, Previous = response.PrevKv is { } previous ? ToKeyValue(previous) : null };
 
-    public static DeleteResult Delete(DeleteRangeResponse response, long revision) =>
-        new() { Revision = revision, Deleted = response.Deleted, Previous = Pairs(response.PrevKvs) };
+    public static DeleteResult ToDeleteResult(DeleteRangeResponse response, long revision) =>
+        new() { Revision = revision, Deleted = response.Deleted, Previous = ToKeyValues(response.PrevKvs) };
 
-    public static RangeResult Range(RangeResponse response, long revision) =>
-        new() { Revision = revision, Items = Pairs(response.Kvs), Count = response.Count, More = response.More };
+    public static RangeResult ToRangeResult(RangeResponse response, long revision) =>
+        new() { Revision = revision, Items = ToKeyValues(response.Kvs), Count = response.Count, More = response.More };
 
     /// <summary>
     /// Converts a transaction's response. Nested transactions carry no revision, so each operation's revision is computed here. It is the previous
     /// revision up to the first change, and the transaction's revision from then on.
     /// </summary>
-    public static TransactionResult Transact(TxnResponse response)
+    public static TransactionResult ToTransactionResult(TxnResponse response)
     {
         long revision = response.Header.Revision;
         long currentRevision = HasChanges(response) ? revision - 1 : revision;
-        return Transact(response, revision, ref currentRevision);
+        return ToTransactionResult(response, revision, ref currentRevision);
     }
 
-    public static WatchEvent Event(Event change) => new()
+    public static WatchEvent ToWatchEvent(Event change) => new()
     {
         Kind = change.Type == Etcd.Wire.Event.Types.EventType.Delete ? WatchEventKind.Delete : WatchEventKind.Put,
         Key = change.Kv.Key.Memory,
         Revision = change.Kv.ModRevision,
-        Current = change.Type == Etcd.Wire.Event.Types.EventType.Delete ? null : Pair(change.Kv),
-        Previous = change.PrevKv is { } previous ? Pair(previous) : null,
+        Current = change.Type == Etcd.Wire.Event.Types.EventType.Delete ? null : ToKeyValue(change.Kv),
+        Previous = change.PrevKv is { } previous ? ToKeyValue(previous) : null,
     };
 
-    private static KeyValue[] Pairs(RepeatedField<Etcd.Wire.KeyValue> pairs)
+    private static KeyValue[] ToKeyValues(RepeatedField<Etcd.Wire.KeyValue> pairs)
     {
         if (pairs.Count == 0)
             return [];
         KeyValue[] all = new KeyValue[pairs.Count];
         for (int index = 0; index < all.Length; index++)
-            all[index] = Pair(pairs[index]);
+            all[index] = ToKeyValue(pairs[index]);
         return all;
     }
 
-    private static TransactionResult Transact(TxnResponse response, long revision, ref long currentRevision)
+    private static TransactionResult ToTransactionResult(TxnResponse response, long revision, ref long currentRevision)
     {
         OperationResult[] results = new OperationResult[response.Responses.Count];
         for (int index = 0; index < results.Length; index++)
@@ -67,10 +67,10 @@ internal static class ResultMapper
             currentRevision = IsChange(operation) ? revision : currentRevision;
             results[index] = operation.ResponseCase switch
             {
-                ResponseOp.ResponseOneofCase.ResponsePut => Put(operation.ResponsePut, currentRevision),
-                ResponseOp.ResponseOneofCase.ResponseDeleteRange => Delete(operation.ResponseDeleteRange, currentRevision),
-                ResponseOp.ResponseOneofCase.ResponseRange => Range(operation.ResponseRange, currentRevision),
-                ResponseOp.ResponseOneofCase.ResponseTxn => Transact(operation.ResponseTxn, revision, ref currentRevision),
+                ResponseOp.ResponseOneofCase.ResponsePut => ToPutResult(operation.ResponsePut, currentRevision),
+                ResponseOp.ResponseOneofCase.ResponseDeleteRange => ToDeleteResult(operation.ResponseDeleteRange, currentRevision),
+                ResponseOp.ResponseOneofCase.ResponseRange => ToRangeResult(operation.ResponseRange, currentRevision),
+                ResponseOp.ResponseOneofCase.ResponseTxn => ToTransactionResult(operation.ResponseTxn, revision, ref currentRevision),
                 _ => throw new UnreachableException(),
             };
         }

@@ -15,37 +15,39 @@ internal static class WireConverter
         return rangeEnd.Length == 1 && rangeEnd[0] == 0 ? KeyRange.From(key.Memory) : KeyRange.Between(key.Memory, rangeEnd.Memory);
     }
 
-    public static ByteString Bytes(ReadOnlyMemory<byte> bytes) => bytes.IsEmpty ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(bytes);
+    public static ByteString ToByteString(ReadOnlyMemory<byte> bytes) => bytes.IsEmpty ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(bytes);
 
-    public static Wire.KeyValue Pair(KeyValue pair) => Pair(pair, hidesLease: false);
+    public static Wire.KeyValue ToWireKeyValue(KeyValue pair) => ToWireKeyValue(pair, hidesLease: false);
 
-    public static Wire.KeyValue Pair(KeyValue pair, bool hidesLease) => new()
+    public static Wire.KeyValue ToWireKeyValue(KeyValue pair, bool hidesLease) => new()
     {
-        Key = Bytes(pair.Key),
-        Value = Bytes(pair.Value),
+        Key = ToByteString(pair.Key),
+        Value = ToByteString(pair.Value),
         CreateRevision = pair.CreateRevision,
         ModRevision = pair.ModRevision,
         Version = pair.Version,
         Lease = hidesLease ? 0 : pair.Lease,
     };
 
-    public static Event Event(WatchEvent change) => new()
+    public static Event ToWireEvent(WatchEvent change) => new()
     {
         Type = change.Kind == WatchEventKind.Delete ? Wire.Event.Types.EventType.Delete : Wire.Event.Types.EventType.Put,
-        Kv = change.Current is { } current ? Pair(current) : new Wire.KeyValue { Key = Bytes(change.Key), ModRevision = change.Revision },
-        PrevKv = change.Previous is { } previous ? Pair(previous) : null,
+        Kv = change.Current is { } current
+            ? ToWireKeyValue(current)
+            : new Wire.KeyValue { Key = ToByteString(change.Key), ModRevision = change.Revision },
+        PrevKv = change.Previous is { } previous ? ToWireKeyValue(previous) : null,
     };
 
-    public static PutResponse Put(PutResult result, ResponseHeader header) => new()
+    public static PutResponse ToPutResponse(PutResult result, ResponseHeader header) => new()
     {
         Header = header,
-        PrevKv = result.Previous is { } previous ? Pair(previous) : null,
+        PrevKv = result.Previous is { } previous ? ToWireKeyValue(previous) : null,
     };
 
-    public static DeleteRangeResponse Delete(DeleteResult result, ResponseHeader header)
+    public static DeleteRangeResponse ToDeleteResponse(DeleteResult result, ResponseHeader header)
     {
         DeleteRangeResponse response = new() { Header = header, Deleted = result.Deleted };
-        response.PrevKvs.AddRange(result.Previous.Select(Pair));
+        response.PrevKvs.AddRange(result.Previous.Select(ToWireKeyValue));
         return response;
     }
 
@@ -54,7 +56,7 @@ internal static class WireConverter
         RangeResponse response = new() { Header = header, Count = result.Count, More = result.More };
         response.Kvs.Capacity = result.Items.Count;
         foreach (KeyValue pair in result.Items)
-            response.Kvs.Add(Pair(pair, hidesLeases));
+            response.Kvs.Add(ToWireKeyValue(pair, hidesLeases));
         return response;
     }
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Client.Settings;
 internal static class ConnectionStringParser
 {
     private const string Scheme = "etcd://";
-    private const string Tls = "tls";
+    private const string TlsOptionName = "tls";
 
     private const string RedactedOptionMessage = "An option after the '?' is unknown or invalid. It is not shown, as it may be part of a password. "
         + "Percent-encode the special characters of a password, as in %3F for '?' and %26 for '&'.";
@@ -34,16 +34,18 @@ internal static class ConnectionStringParser
         {
             (string name, string value) = SplitAt(setting, setting.IndexOf('=', StringComparison.Ordinal));
             (name, value) = (Uri.UnescapeDataString(name), Uri.UnescapeDataString(value));
-            if (name.Equals(Tls, StringComparison.OrdinalIgnoreCase))
-                scheme = (ValueText.ParseBool(value) ?? throw InvalidOptions("'tls' after the '?' must be true or false.")) ? "https://" : "http://";
-            else if (OptionReader.Set(resolved, name, value) is { } error)
-                throw InvalidOptions(MayHoldPassword(query) ? RedactedOptionMessage : $"'{name}' after the '?' {error}");
+            if (name.Equals(TlsOptionName, StringComparison.OrdinalIgnoreCase))
+                scheme = (SettingValueParser.ParseBool(value) ?? throw InvalidOptions("'tls' after the '?' must be true or false."))
+                    ? "https://"
+                    : "http://";
+            else if (ClientOptionBinder.Set(resolved, name, value) is { } error)
+                throw InvalidOptions(MayContainPassword(query) ? RedactedOptionMessage : $"'{name}' after the '?' {error}");
         }
         resolved.EndPoints = string.Join(',', address.TrimEnd('/').Split(',').Select(endPoint => scheme + endPoint.Trim()));
         return resolved;
     }
 
-    private static bool MayHoldPassword(string query) =>
+    private static bool MayContainPassword(string query) =>
         query.Contains('@', StringComparison.Ordinal) || query.Contains("Password=", StringComparison.OrdinalIgnoreCase);
 
     // Splits a text around the character at an index. With a negative index, the whole text is the first part.

@@ -9,17 +9,17 @@ internal sealed class ClientMetrics : IDisposable
     public const string Name = "RaftKv.Client";
 
     private readonly Meter _meter = new(Name);
-    private readonly Histogram<double> _requests;
+    private readonly Histogram<double> _requestDuration;
     private readonly Counter<long> _failures;
-    private readonly Counter<long> _streams;
-    private int _watches;
+    private readonly Counter<long> _watchStreamsStarted;
+    private int _activeWatchCount;
 
     public ClientMetrics()
     {
-        _requests = _meter.CreateHistogram<double>("raftkv.client.request.duration", "s");
+        _requestDuration = _meter.CreateHistogram<double>("raftkv.client.request.duration", "s");
         _failures = _meter.CreateCounter<long>("raftkv.client.failures", "{attempt}");
-        _streams = _meter.CreateCounter<long>("raftkv.client.watch.streams", "{stream}");
-        _meter.CreateObservableGauge("raftkv.client.watches", () => Volatile.Read(ref _watches), "{watch}");
+        _watchStreamsStarted = _meter.CreateCounter<long>("raftkv.client.watch.streams", "{stream}");
+        _meter.CreateObservableGauge("raftkv.client.watches", () => Volatile.Read(ref _activeWatchCount), "{watch}");
     }
 
     /// <summary>Records a completed request.</summary>
@@ -28,7 +28,7 @@ internal sealed class ClientMetrics : IDisposable
     /// <param name="outcome">The outcome of a failed request, or null if the request succeeded.</param>
     public void RecordRequest(TimeProvider time, long startedAt, WriteOutcome? outcome = null)
     {
-        if (!_requests.Enabled)
+        if (!_requestDuration.Enabled)
             return;
         string outcomeTag = outcome switch
         {
@@ -37,7 +37,7 @@ internal sealed class ClientMetrics : IDisposable
             WriteOutcome.NotApplied => "not_applied",
             _ => "applied",
         };
-        _requests.Record(time.GetElapsedTime(startedAt).TotalSeconds, new KeyValuePair<string, object?>("raftkv.outcome", outcomeTag));
+        _requestDuration.Record(time.GetElapsedTime(startedAt).TotalSeconds, new KeyValuePair<string, object?>("raftkv.outcome", outcomeTag));
     }
 
     /// <summary>Counts a failed attempt. The request may still succeed at another endpoint.</summary>
@@ -45,10 +45,10 @@ internal sealed class ClientMetrics : IDisposable
         _failures.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
 
     /// <summary>Counts a new watch stream.</summary>
-    public void RecordStreamStarted(string endPoint) => _streams.Add(1, new KeyValuePair<string, object?>("raftkv.endpoint", endPoint));
+    public void RecordStreamStarted(string endPoint) => _watchStreamsStarted.Add(1, new KeyValuePair<string, object?>("raftkv.endpoint", endPoint));
 
     /// <summary>Adjusts the number of active watches.</summary>
-    public void AddActiveWatches(int change) => Interlocked.Add(ref _watches, change);
+    public void AddActiveWatches(int change) => Interlocked.Add(ref _activeWatchCount, change);
 
     public void Dispose() => _meter.Dispose();
 }

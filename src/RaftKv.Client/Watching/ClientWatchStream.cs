@@ -9,7 +9,7 @@ namespace RaftKv.Client.Watching;
 /// <summary>The state of one watch stream to a server. The hub's lock guards it.</summary>
 internal sealed class ClientWatchStream(EndpointConnection connection)
 {
-    private const long AllWatches = -1;
+    private const long BroadcastWatchId = -1;
 
     // Between two writes, this holds at most one create and one cancel request per watch.
     private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new UnboundedChannelOptions { SingleReader = true });
@@ -28,7 +28,7 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
         watch.Id = ++_lastId;
         _watches.Add(watch.Id, watch);
         _pendingCreates.Enqueue(watch.Id);
-        _requests.Writer.TryWrite(new WatchRequest { CreateRequest = watch.Request(watch.Id) });
+        _requests.Writer.TryWrite(new WatchRequest { CreateRequest = watch.BuildCreateRequest(watch.Id) });
     }
 
     /// <summary>Cancels the watch at the server. Responses that are still in flight for it are ignored.</summary>
@@ -54,7 +54,7 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
             if (!response.Canceled)
                 return null;
         }
-        else if (id == AllWatches && !response.Canceled)
+        else if (id == BroadcastWatchId && !response.Canceled)
         {
             // Progress applies only to the watches that the server had created when it sent the notification.
             long firstPendingId = _pendingCreates.TryPeek(out long first) ? first : long.MaxValue;
@@ -91,10 +91,10 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
         string reason = response.CancelReason;
         string text = reason[(reason.LastIndexOf("desc = ", StringComparison.Ordinal) is >= 0 and var start ? start + "desc = ".Length : 0)..];
         RpcException rejection = new(new Status(StatusCode.FailedPrecondition, text));
-        RetryDecision verdict = RpcErrors.Classify(rejection);
-        if (verdict.Retry == Retry.WithToken)
+        RetryDecision decision = RpcErrorClassifier.Classify(rejection);
+        if (decision.Retry == Retry.WithNewToken)
             return _watches.Keys.Any(earlier => earlier < id) ? false : throw rejection;
-        watch.End(CallRunner.CreateException(connection, rejection, verdict, mayHaveHappened: false));
+        watch.End(RetryingCallRunner.CreateException(connection, rejection, decision, mayHaveHappened: false));
         return true;
     }
 }

@@ -11,11 +11,11 @@ namespace RaftKv.Client.Watching;
 /// </summary>
 internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long next, int bufferBytes)
 {
-    private readonly EtcdKeyRange _interval = EtcdKeyRange.Of(range);
+    private readonly EtcdKeyRange _wireRange = EtcdKeyRange.Of(range);
     private readonly List<WatchEvent> _pendingEvents = [];
 
     // Bounded by _readyBytes: when the buffer is full, the watch is canceled at the server.
-    private readonly Channel<(WatchBatch Batch, long Bytes)> _ready =
+    private readonly Channel<(WatchBatch Batch, long Bytes)> _readyBatches =
         Channel.CreateUnbounded<(WatchBatch, long)>(new UnboundedChannelOptions { SingleReader = true });
 
     private long _readyBytes;
@@ -34,14 +34,14 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
     public bool IsPaused => Volatile.Read(ref _isPaused) != 0;
 
     /// <summary>Creates the request that starts or resumes the watch.</summary>
-    public WatchCreateRequest Request(long id)
+    public WatchCreateRequest BuildCreateRequest(long id)
     {
         // Drop the fragments of an incomplete revision, because the server sends them again.
         _pendingEvents.Clear();
         WatchCreateRequest request = new()
         {
-            Key = _interval.Key,
-            RangeEnd = _interval.End,
+            Key = _wireRange.Key,
+            RangeEnd = _wireRange.End,
             StartRevision = NextRevision,
             WatchId = id,
             PrevKv = options.IncludePrevious,
@@ -71,14 +71,14 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
         foreach (Event change in response.Events)
         {
             if (change.Kv.ModRevision >= NextRevision)
-                _pendingEvents.Add(ResultMapper.Event(change));
+                _pendingEvents.Add(ResultMapper.ToWatchEvent(change));
         }
         if (_pendingEvents.Count > 0)
             DeliverCompleteRevisions(isLastComplete: !response.Fragment);
     }
 
     /// <summary>Ends the watch. The consumer first receives the batches that are already queued.</summary>
-    public void End(Exception reason) => _ready.Writer.TryComplete(reason);
+    public void End(Exception reason) => _readyBatches.Writer.TryComplete(reason);
 
     /// <summary>Marks the watch as paused until the consumer has caught up.</summary>
     /// <returns>False if the consumer has already caught up and may have missed the flag. The caller must then resume the watch.</returns>
@@ -99,14 +99,14 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (_ready.Reader.TryRead(out (WatchBatch Batch, long Bytes) next))
+            if (_readyBatches.Reader.TryRead(out (WatchBatch Batch, long Bytes) next))
             {
                 Interlocked.Add(ref _readyBytes, -next.Bytes);
                 return next.Batch;
             }
             if (TryResume())
                 resume(this);
-            await _ready.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false);
+            await _readyBatches.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -133,7 +133,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
         // Add one byte, so that progress batches without events also fill the buffer.
         bytes++;
         Interlocked.Add(ref _readyBytes, bytes);
-        _ready.Writer.TryWrite((new WatchBatch { Revision = revision, Events = events }, bytes));
+        _readyBatches.Writer.TryWrite((new WatchBatch { Revision = revision, Events = events }, bytes));
         NextRevision = revision + 1;
     }
 

@@ -15,33 +15,33 @@ namespace RaftKv.Client.Watching;
 /// </summary>
 /// <param name="hubLock">The hub's lock.</param>
 /// <param name="connections">The endpoints.</param>
-/// <param name="login">The client's credentials.</param>
+/// <param name="authenticator">The client's credentials.</param>
 /// <param name="metrics">The client's metrics.</param>
 /// <param name="log">The logger for resumed streams.</param>
 /// <param name="reassign">Moves a watch to a new group when the stream's token has expired.</param>
 /// <param name="closing">Canceled when the client is closed.</param>
 [SuppressMessage("Design", "CA1001", Justification = "A source of tokens without a timer holds nothing.")]
 internal sealed class RemoteWatchGroup(
-    Lock hubLock, ConnectionSet connections, ClientLogin login, ClientMetrics metrics, ILogger log, Action<RemoteWatch> reassign,
+    Lock hubLock, EndpointBalancer connections, ClientAuthenticator authenticator, ClientMetrics metrics, ILogger log, Action<RemoteWatch> reassign,
     CancellationToken closing)
 {
     private readonly HashSet<RemoteWatch> _watches = [];
     private readonly CancellationTokenSource _stop = new();
     private TaskCompletionSource _watchAdded = NewSignal();
     private ClientWatchStream? _stream;
-    private Task? _running;
+    private Task? _runTask;
 
     /// <summary>Whether the group accepts no new watches, and ends with its last watch.</summary>
-    public bool IsRetired { get; private set; }
+    public bool IsDraining { get; private set; }
 
-    public bool HasEnded => _running is { IsCompleted: true };
+    public bool HasEnded => _runTask is { IsCompleted: true };
 
     public void Add(RemoteWatch watch)
     {
         _watches.Add(watch);
         _stream?.Create(watch);
         _watchAdded.TrySetResult();
-        _running ??= Task.Run(RunAsync);
+        _runTask ??= Task.Run(RunAsync);
     }
 
     public void Remove(RemoteWatch watch)
@@ -61,16 +61,16 @@ internal sealed class RemoteWatchGroup(
     /// <summary>Ends the group's watches and its stream.</summary>
     public Task CloseAsync(Exception reason)
     {
-        IsRetired = true;
+        IsDraining = true;
         EndAll(reason);
-        return _running ?? Task.CompletedTask;
+        return _runTask ?? Task.CompletedTask;
     }
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private void EndIfDone()
     {
-        if (!IsRetired || _watches.Count > 0)
+        if (!IsDraining || _watches.Count > 0)
             return;
         // CancelAsync runs the callbacks on another thread, outside the lock.
         _ = _stop.CancelAsync();
@@ -79,7 +79,7 @@ internal sealed class RemoteWatchGroup(
 
     private async Task RunAsync()
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(closing, _stop.Token);
         CancellationToken stopping = linked.Token;
         for (int failures = 0; !stopping.IsCancellationRequested;)
@@ -88,7 +88,7 @@ internal sealed class RemoteWatchGroup(
             if (_stop.IsCancellationRequested)
                 return;
             EndpointConnection connection = connections.Next();
-            ClientLogin.Headers headers = login.CurrentHeaders;
+            ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
             try
             {
                 await connection.EnsureConnectedAsync(connections.ProbeTimeout, stopping).ConfigureAwait(false);
@@ -134,7 +134,7 @@ internal sealed class RemoteWatchGroup(
         Task watchAdded;
         lock (hubLock)
         {
-            if (_watches.Count == 0 && !IsRetired)
+            if (_watches.Count == 0 && !IsDraining)
                 _watchAdded = NewSignal();
             watchAdded = _watchAdded.Task;
         }
@@ -142,12 +142,13 @@ internal sealed class RemoteWatchGroup(
     }
 
     // Returns when the server ends the stream. The watches then resume on a new stream.
-    private async Task RunStreamAsync(EndpointConnection connection, ClientLogin.Headers headers, Action onResponse, CancellationToken stopping)
+    private async Task RunStreamAsync(
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders headers, Action onResponse, CancellationToken stopping)
     {
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         // This header makes a RaftKv server report progress every second, so that an idle watch does not resume from a compacted revision.
-        Metadata metadata = [.. headers.LeaderRequired, new Metadata.Entry("raftkv-progress", "true")];
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = connection.Watches.Watch(
+        Metadata metadata = [.. headers.LeaderRequiredMetadata, new Metadata.Entry("raftkv-progress", "true")];
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = connection.WatchClient.Watch(
             new CallOptions(metadata, cancellationToken: cancellation.Token));
         metrics.RecordStreamStarted(connection.Address);
         ClientWatchStream stream = new(connection);
@@ -192,7 +193,7 @@ internal sealed class RemoteWatchGroup(
             return;
         if (needsToken)
         {
-            IsRetired = true;
+            IsDraining = true;
             reassign(watch);
         }
         EndIfDone();
@@ -214,28 +215,29 @@ internal sealed class RemoteWatchGroup(
 
     // Transient errors are retried indefinitely. A permanent error ends the watches with that error.
     private async Task RecoverAsync(
-        EndpointConnection connection, ClientLogin.Headers rejectedHeaders, RpcException error, int failures, CancellationToken stopping)
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders rejectedHeaders, RpcException error, int failures, CancellationToken stopping)
     {
-        RetryDecision verdict = RpcErrors.Classify(error);
-        if (verdict.Retry == Retry.WithToken && login.HasUser)
+        RetryDecision decision = RpcErrorClassifier.Classify(error);
+        if (decision.Retry == Retry.WithNewToken && authenticator.HasUser)
         {
             try
             {
-                await login.RenewAsync(rejectedHeaders, connection, stopping).ConfigureAwait(false);
+                await authenticator.RenewTokenAsync(rejectedHeaders, connection, stopping).ConfigureAwait(false);
                 return;
             }
             catch (RpcException denied)
             {
-                (error, verdict) = (denied, RpcErrors.Classify(denied));
+                (error, decision) = (denied, RpcErrorClassifier.Classify(denied));
             }
         }
-        connection.StartBackoff(CallRunner.Reason(error));
-        bool isFinal = verdict.Outcome != WriteOutcome.Unknown
-            && (verdict.Retry is Retry.Never or Retry.WithToken || (verdict.Retry == Retry.Elsewhere && failures + 1 >= connections.Count));
+        connection.StartBackoff(RetryingCallRunner.DescribeFailure(error));
+        bool isFinal = decision.Outcome != WriteOutcome.Unknown
+            && (decision.Retry is Retry.Never or Retry.WithNewToken
+                || (decision.Retry == Retry.OnAnotherMember && failures + 1 >= connections.Count));
         if (!isFinal)
             return;
         lock (hubLock)
-            EndAll(CallRunner.CreateException(connection, error, verdict, mayHaveHappened: false));
+            EndAll(RetryingCallRunner.CreateException(connection, error, decision, mayHaveHappened: false));
     }
 
     private void EndAll(Exception reason)

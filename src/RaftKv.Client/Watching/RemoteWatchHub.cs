@@ -14,11 +14,11 @@ namespace RaftKv.Client.Watching;
 /// a new group. Moving an idle watch would resume it from its last event, which may be compacted by then.
 /// </remarks>
 internal sealed class RemoteWatchHub(
-    ConnectionSet connections, ClientLogin login, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
+    EndpointBalancer connections, ClientAuthenticator authenticator, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
 {
     // Also guards the groups and their watches.
     private readonly Lock _lock = new();
-    private readonly Dictionary<RemoteWatch, RemoteWatchGroup> _groupOf = [];
+    private readonly Dictionary<RemoteWatch, RemoteWatchGroup> _groupByWatch = [];
     private readonly List<RemoteWatchGroup> _groups = [];
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -56,26 +56,26 @@ internal sealed class RemoteWatchHub(
         lock (_lock)
         {
             _closed.TrySetResult();
-            running = Task.WhenAll([.. _groups.Select(group => group.CloseAsync(Closed()))]);
+            running = Task.WhenAll([.. _groups.Select(group => group.CloseAsync(ClosedError()))]);
         }
         // Ignore the streams' failures, because the watches have already ended.
         await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static ObjectDisposedException Closed() => new(nameof(RaftKvClient));
+    private static ObjectDisposedException ClosedError() => new(nameof(RaftKvClient));
 
     private void AddToGroup(RemoteWatch watch)
     {
         lock (_lock)
         {
             if (_closed.Task.IsCompleted)
-                throw Closed();
-            if (_groups is not [.., { IsRetired: false }])
+                throw ClosedError();
+            if (_groups is not [.., { IsDraining: false }])
             {
                 _groups.RemoveAll(group => group.HasEnded);
-                _groups.Add(new RemoteWatchGroup(_lock, connections, login, metrics, log, reassign: AddToGroup, stopping));
+                _groups.Add(new RemoteWatchGroup(_lock, connections, authenticator, metrics, log, reassign: AddToGroup, stopping));
             }
-            (_groupOf[watch] = _groups[^1]).Add(watch);
+            (_groupByWatch[watch] = _groups[^1]).Add(watch);
         }
     }
 
@@ -83,7 +83,7 @@ internal sealed class RemoteWatchHub(
     {
         lock (_lock)
         {
-            if (_groupOf.Remove(watch, out RemoteWatchGroup? group))
+            if (_groupByWatch.Remove(watch, out RemoteWatchGroup? group))
                 group.Remove(watch);
         }
     }
@@ -91,6 +91,6 @@ internal sealed class RemoteWatchHub(
     private void Resume(RemoteWatch watch)
     {
         lock (_lock)
-            _groupOf[watch].Resume(watch);
+            _groupByWatch[watch].Resume(watch);
     }
 }

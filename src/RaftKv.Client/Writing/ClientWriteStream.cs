@@ -14,16 +14,16 @@ internal sealed class ClientWriteStream
     public const int WriteBytesMax = 16 * 1024;
 
     /// <summary>The smallest response limit that allows streaming, because one response carries the results of many writes.</summary>
-    public const int ResponseBytesMin = 1024 * 1024;
+    public const int ResponseLimitBytesMin = 1024 * 1024;
 
     // The maximum overhead of a write in a message, including its ID.
     private const int FramingBytes = 24;
 
     // The queue is bounded indirectly: each write holds a session slot, and a stalled endpoint gets no new writes. The sender wakes on the caller's
     // thread, and immediately moves to the scheduler.
-    private readonly Channel<StreamedWrite> _waiting = Channel.CreateUnbounded<StreamedWrite>(new() { AllowSynchronousContinuations = true });
+    private readonly Channel<StreamedWrite> _sendQueue = Channel.CreateUnbounded<StreamedWrite>(new() { AllowSynchronousContinuations = true });
     private readonly Scheduler _scheduler;
-    private readonly Dictionary<long, StreamedWrite> _sent = [];
+    private readonly Dictionary<long, StreamedWrite> _inFlightWrites = [];
     private readonly Lock _lock = new();
     private readonly int _timeoutMs;
     private volatile bool _isClosed;
@@ -49,23 +49,23 @@ internal sealed class ClientWriteStream
     public bool IsClosed => _isClosed;
 
     /// <summary>Queues a write; false when the stream is closed.</summary>
-    public bool TrySend(StreamedWrite write) => _waiting.Writer.TryWrite(write);
+    public bool TrySend(StreamedWrite write) => _sendQueue.Writer.TryWrite(write);
 
     /// <summary>Stops accepting writes. The stream ends when the pending writes have their results.</summary>
     public void Close()
     {
         _isClosed = true;
-        _waiting.Writer.TryComplete();
+        _sendQueue.Writer.TryComplete();
     }
 
     private async Task RunAsync(EndpointConnection connection, CancellationToken stopping)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         Status endStatus = new(StatusCode.Unavailable, "The server closed the write stream.");
         Task sending = Task.CompletedTask;
         try
         {
-            using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = connection.Writes.Stream(Headers, cancellationToken: stopping);
+            using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = connection.WritesClient.Stream(Headers, cancellationToken: stopping);
             // Wait for the server's first message before sending, so that a rejected stream leaves no write with an unknown outcome.
             if (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
@@ -80,11 +80,11 @@ internal sealed class ClientWriteStream
             endStatus = (e as RpcException)?.Status ?? new Status(StatusCode.Unavailable, e.Message, e);
         }
         Close();
-        while (_waiting.Reader.TryRead(out StreamedWrite? unsent))
+        while (_sendQueue.Reader.TryRead(out StreamedWrite? unsent))
             unsent.FailOnStreamEnd(endStatus);
         // Ignore the sender's failure, because the reader has seen the same end of the call.
         await sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        foreach (StreamedWrite pending in _sent.Values)
+        foreach (StreamedWrite pending in _inFlightWrites.Values)
             pending.FailOnStreamEnd(endStatus);
     }
 
@@ -92,7 +92,7 @@ internal sealed class ClientWriteStream
     {
         WriteBatch batch = new() { TimeoutMs = _timeoutMs };
         long lastId = 0;
-        while (await _waiting.Reader.WaitToReadAsync().ConfigureAwait(false))
+        while (await _sendQueue.Reader.WaitToReadAsync().ConfigureAwait(false))
         {
             // Callers whose writes completed together tend to write again together. Yield, so that they join this batch.
             await new SchedulerYield(_scheduler);
@@ -109,13 +109,13 @@ internal sealed class ClientWriteStream
         lock (_lock)
         {
             // The loop adds a write before it knows that the write fits, so reserve space for one write of the maximum size.
-            for (int bytesLeft = SessionWrites.BatchBytesMax - WriteBytesMax - (2 * FramingBytes);
-                bytesLeft >= 0 && batch.Writes.Count < SessionWrites.BatchWritesMax && _waiting.Reader.TryRead(out StreamedWrite? next);)
+            for (int bytesLeft = SessionWriteLimits.BatchBytesMax - WriteBytesMax - (2 * FramingBytes);
+                bytesLeft >= 0 && batch.Writes.Count < SessionWriteLimits.BatchWritesMax && _sendQueue.Reader.TryRead(out StreamedWrite? next);)
             {
                 if (!next.TryClaim())
                     continue;
                 next.Write.Id = ++lastId;
-                _sent.Add(lastId, next);
+                _inFlightWrites.Add(lastId, next);
                 batch.Writes.Add(next.Write);
                 bytesLeft -= next.Bytes + FramingBytes;
             }
@@ -128,7 +128,7 @@ internal sealed class ClientWriteStream
         {
             foreach (SessionResult result in batch.Results)
             {
-                if (_sent.Remove(result.Id, out StreamedWrite? write))
+                if (_inFlightWrites.Remove(result.Id, out StreamedWrite? write))
                     write.Complete(result);
             }
         }

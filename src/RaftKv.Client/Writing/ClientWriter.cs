@@ -14,7 +14,7 @@ namespace RaftKv.Client.Writing;
 /// Sends puts, deletes and transactions. If the servers support sessions, a write takes a session slot and can be retried at any member, because the
 /// store applies it only once. Otherwise it is sent as a plain etcd call, and is never retried if it may have arrived.
 /// </summary>
-internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int responseBytesMax, TimeProvider time, CancellationToken stopping)
+internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, int responseBytesMax, TimeProvider time, CancellationToken stopping)
 {
     // Sessions are tried again after this time, because servers can be upgraded while the client runs.
     private static readonly TimeSpan SessionRetryInterval = TimeSpan.FromMinutes(1);
@@ -26,27 +26,29 @@ internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int respo
     private ClientSession? _session;
 
     // The timestamp at which a server last refused sessions, or 0.
-    private long _refusedAt;
+    private long _sessionRefusedAt;
 
     /// <summary>Whether the servers have refused every request for a session, as etcd does.</summary>
-    public bool AreSessionsUnsupported => Volatile.Read(ref _refusedAt) != 0 && Volatile.Read(ref _session) is null;
+    public bool AreSessionsUnsupported => Volatile.Read(ref _sessionRefusedAt) != 0 && Volatile.Read(ref _session) is null;
 
     private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } open ? open : null;
 
-    private bool AreSessionsOff => Volatile.Read(ref _refusedAt) is not 0 and var refusedAt && time.GetElapsedTime(refusedAt) < SessionRetryInterval;
+    private bool AreSessionsOff =>
+        Volatile.Read(ref _sessionRefusedAt) is not 0 and var refusedAt && time.GetElapsedTime(refusedAt) < SessionRetryInterval;
 
     /// <summary>Sends a write and returns its result.</summary>
-    /// <exception cref="RpcException">As with <see cref="CallRunner"/>.</exception>
+    /// <exception cref="RpcException">As with <see cref="RetryingCallRunner"/>.</exception>
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
         long startedAt = time.GetTimestamp();
-        write.UsesReserve = ReserveScope.Current != ReserveUse.None;
+        write.UsesReserve = SpaceReserveScope.Current != SpaceReserveUse.None;
         if (!AreSessionsOff)
         {
-            WriteState state = new(this, write);
+            SessionWriteRetryState state = new(this, write);
             try
             {
-                return await calls.RunAsync(CallKind.Repeatable, state.SendAsync, endpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
+                return await calls.RunAsync(
+                    CallKind.RetryableWrite, state.SendAsync, endpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
             }
             catch (NoSessionException)
             {
@@ -54,25 +56,25 @@ internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int respo
             }
             finally
             {
-                state.LeaveSession();
+                state.ReleaseSlot();
             }
         }
-        return await calls.RunAsync(CallKind.Write, attempt => SendPlainAsync(write, attempt), endpoint: null, startedAt, cancellationToken)
+        return await calls.RunAsync(CallKind.Write, attempt => SendWithoutSessionAsync(write, attempt), endpoint: null, startedAt, cancellationToken)
             .ConfigureAwait(false);
     }
 
-    private static async Task<SessionResult> SendPlainAsync(SessionWrite write, CallAttempt attempt)
+    private static async Task<SessionResult> SendWithoutSessionAsync(SessionWrite write, CallAttempt attempt)
     {
-        KV.KVClient keys = attempt.Endpoint.Keys;
+        KV.KVClient kvClient = attempt.Endpoint.KvClient;
         return write.RequestCase switch
         {
-            SessionWrite.RequestOneofCase.Put => new() { Put = await keys.PutAsync(write.Put, attempt.Options).ConfigureAwait(false) },
-            SessionWrite.RequestOneofCase.Txn => new() { Txn = await keys.TxnAsync(write.Txn, attempt.Options).ConfigureAwait(false) },
-            _ => new() { DeleteRange = await keys.DeleteRangeAsync(write.DeleteRange, attempt.Options).ConfigureAwait(false) },
+            SessionWrite.RequestOneofCase.Put => new() { Put = await kvClient.PutAsync(write.Put, attempt.Options).ConfigureAwait(false) },
+            SessionWrite.RequestOneofCase.Txn => new() { Txn = await kvClient.TxnAsync(write.Txn, attempt.Options).ConfigureAwait(false) },
+            _ => new() { DeleteRange = await kvClient.DeleteRangeAsync(write.DeleteRange, attempt.Options).ConfigureAwait(false) },
         };
     }
 
-    private async Task<ClientSession> OpenAsync(CallAttempt attempt)
+    private async Task<ClientSession> OpenSessionAsync(CallAttempt attempt)
     {
         IDisposable lockHandle;
         try
@@ -90,10 +92,11 @@ internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int respo
             if (AreSessionsOff)
                 throw new NoSessionException();
             OpenSessionResponse response =
-                await attempt.Endpoint.Writes.OpenSessionAsync(new OpenSessionRequest(), attempt.Options).ConfigureAwait(false);
-            return _session = new ClientSession(response.Session, SessionWrites.SlotsMax);
+                await attempt.Endpoint.WritesClient.OpenSessionAsync(new OpenSessionRequest(), attempt.Options).ConfigureAwait(false);
+            return _session = new ClientSession(response.Session, SessionWriteLimits.SlotsMax);
         }
-        catch (RpcException error) when (error.Status.DebugException is null && RpcErrors.Classify(error).Retry is Retry.Never or Retry.Elsewhere)
+        catch (RpcException error) when (error.Status.DebugException is null
+            && RpcErrorClassifier.Classify(error).Retry is Retry.Never or Retry.OnAnotherMember)
         {
             // Stop using sessions: the server is etcd, an older release, or a proxy that forwards only etcd's calls. If the cause is something else,
             // the write without a session fails too and reports it.
@@ -115,12 +118,12 @@ internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int respo
 
     private NoSessionException TurnSessionsOff()
     {
-        Volatile.Write(ref _refusedAt, Math.Max(1, time.GetTimestamp()));
+        Volatile.Write(ref _sessionRefusedAt, Math.Max(1, time.GetTimestamp()));
         return new NoSessionException();
     }
 
     // A stream keeps the token that it started with, so new headers need a new stream.
-    private ClientWriteStream StreamTo(EndpointConnection connection, Metadata headers)
+    private ClientWriteStream GetOrOpenStream(EndpointConnection connection, Metadata headers)
     {
         if (_streams.TryGetValue(connection, out ClientWriteStream? stream) && !stream.IsClosed && stream.Headers == headers)
             return stream;
@@ -137,13 +140,13 @@ internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int respo
     {
         // A traced write uses a separate call, which propagates its trace to the server.
         int bytes = write.CalculateSize();
-        if (bytes > ClientWriteStream.WriteBytesMax || !SessionWrites.HasSmallResponse(write) || Activity.Current is { Recorded: true }
-            || responseBytesMax < ClientWriteStream.ResponseBytesMin)
+        if (bytes > ClientWriteStream.WriteBytesMax || !SessionWriteLimits.HasSmallResponse(write) || Activity.Current is { Recorded: true }
+            || responseBytesMax < ClientWriteStream.ResponseLimitBytesMin)
         {
-            return await attempt.Endpoint.Writes.WriteAsync(write, attempt.Options).ConfigureAwait(false);
+            return await attempt.Endpoint.WritesClient.WriteAsync(write, attempt.Options).ConfigureAwait(false);
         }
         StreamedWrite streamed = new(write, bytes, _scheduler);
-        if (!StreamTo(attempt.Endpoint, attempt.Options.Headers!).TrySend(streamed))
+        if (!GetOrOpenStream(attempt.Endpoint, attempt.Options.Headers!).TrySend(streamed))
             throw new UnsentException(new Status(StatusCode.Unavailable, "The stream of writes has ended."));
         using CancellationTokenRegistration registration =
             attempt.Options.CancellationToken.UnsafeRegister(static state => ((StreamedWrite)state!).Cancel(), streamed);
@@ -151,7 +154,7 @@ internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int respo
     }
 
     // The state of one write across its attempts.
-    private sealed class WriteState(ClientWriter owner, SessionWrite write)
+    private sealed class SessionWriteRetryState(ClientWriter owner, SessionWrite write)
     {
         private WriteSlot _slot;
         private bool _wasTried;
@@ -166,7 +169,7 @@ internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int respo
                 _wasTried = true;
                 if (!_slot.IsTaken)
                 {
-                    ClientSession session = owner.Session ?? await owner.OpenAsync(attempt).ConfigureAwait(false);
+                    ClientSession session = owner.Session ?? await owner.OpenSessionAsync(attempt).ConfigureAwait(false);
                     (write.Session, write.Slot, write.Sequence) = _slot.TryTake(session) ? _slot.Id : throw new NoSessionException();
                 }
                 try
@@ -178,22 +181,22 @@ internal sealed class ClientWriter(CallRunner calls, TimeSpan timeout, int respo
                     throw owner.TurnSessionsOff();
                 }
                 catch (RpcException error) when (error is not UnsentException
-                    && error.Status is { StatusCode: StatusCode.Unknown, Detail: WriteStatuses.TooManyRequests })
+                    && error.Status is { StatusCode: StatusCode.Unknown, Detail: WriteStatusMessages.TooManyRequests })
                 {
                     // Report an unknown outcome: release 0.1 sends this error even if the write may have been applied. Later ones use another code.
                     throw new RpcException(new Status(StatusCode.ResourceExhausted, "The server is overloaded."));
                 }
                 catch (RpcException error)
                 {
-                    ResendMode next = _slot.OnFailure(error.Status.Detail, attempt.MayBeDuplicate);
-                    if (next == ResendMode.ByRetryDecision)
+                    ResendMode resendMode = _slot.OnFailure(error.Status.Detail, attempt.MayBeDuplicate);
+                    if (resendMode == ResendMode.ByRetryDecision)
                         throw;
-                    if (next == ResendMode.WithoutSession)
+                    if (resendMode == ResendMode.WithoutSession)
                         throw new NoSessionException();
                 }
             }
         }
 
-        public void LeaveSession() => _slot.Release();
+        public void ReleaseSlot() => _slot.Release();
     }
 }

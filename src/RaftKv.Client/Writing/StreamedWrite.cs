@@ -29,7 +29,7 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler sch
             Fail(new RpcException(new Status((StatusCode)failure.Code, failure.Message)));
             return;
         }
-        using (scheduler.Enter())
+        using (scheduler.EnterContext())
             TrySetResult(result);
     }
 
@@ -47,7 +47,7 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler sch
 
     private void Fail(RpcException error)
     {
-        using (scheduler.Enter())
+        using (scheduler.EnterContext())
             TrySetException(error);
     }
 

@@ -7,14 +7,14 @@ using RaftKv.Hosting.Work;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Scheduled jobs, including those of clients. They are read from this member's copy, so the page works without a leader.</summary>
-internal sealed class JobEndpoint(JobOperations jobs, ConsoleGate gate)
+internal sealed class JobEndpoint(JobAdministrator jobs, ConsoleRequestGuard guard)
 {
-    public void Map(RouteGroupBuilder console) => console.MapGet("api/jobs", gate.Read(SendAsync));
+    public void Map(RouteGroupBuilder console) => console.MapGet("api/jobs", guard.WrapRead(ListAsync));
 
-    private async Task SendAsync(HttpContext context)
+    private async Task ListAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         JobList list = await jobs.ListAsync(pair => !hidden.Contains(pair.Key), context.RequestAborted).ConfigureAwait(false);
-        await ConsoleGate.SendAsync(context, list, WorkJson.Default.JobList).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(context, list, WorkJson.Default.JobList).ConfigureAwait(false);
     }
 }

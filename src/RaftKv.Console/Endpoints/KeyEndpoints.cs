@@ -10,26 +10,26 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Browses, searches and edits keys, and shows their history. Reads use this member's local state, so they need no leader.</summary>
-internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
+internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guard)
 {
     /// <summary>The longest value that is shown whole, in bytes.</summary>
     public const int ValueBytesMax = 64 * 1024;
 
-    private const int PageKeys = 50;
-    private const int PageVersions = 20;
+    private const int KeysPerPage = 50;
+    private const int VersionsPerPage = 20;
     private const int PreviewBytes = 160;
 
     // Limits one search request to about 100 ms of work. The page then requests the next part, so that the user can cancel a long search.
     private const int SearchedKeysMax = 100_000;
-    private const int SearchPage = 1000;
+    private const int SearchPageSize = 1000;
 
     public void Map(RouteGroupBuilder console)
     {
-        console.MapGet("api/keys", gate.Read(ListAsync));
-        console.MapGet("api/folder", gate.Read(ListFolderAsync));
-        console.MapGet("api/key", gate.Download(GetAsync));
-        console.MapGet("api/history", gate.Download(GetHistoryAsync));
-        console.MapPost("api/key", gate.Write(ChangeAsync));
+        console.MapGet("api/keys", guard.WrapRead(ListAsync));
+        console.MapGet("api/folder", guard.WrapRead(ListFolderAsync));
+        console.MapGet("api/key", guard.WrapAuditedRead(GetAsync));
+        console.MapGet("api/history", guard.WrapAuditedRead(GetHistoryAsync));
+        console.MapPost("api/key", guard.WrapWrite(ChangeAsync));
     }
 
     /// <summary>Reads bytes from the query string: UTF-8 text from <c>name</c>, or base64url from <c>nameId</c>.</summary>
@@ -50,20 +50,21 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
             range = range.End is { } end ? KeyRange.Between(start, end) : KeyRange.From(start);
         }
 
-        RangeOptions options = new() { Serializable = true, KeysOnly = true, PageSize = searchText.Length == 0 ? PageKeys + 1 : SearchPage };
+        RangeOptions options = new() { Serializable = true, KeysOnly = true, PageSize = searchText.Length == 0 ? KeysPerPage + 1 : SearchPageSize };
         List<KeyResponse> found = [];
         ReadOnlyMemory<byte> last = default;
         bool hasMore = false;
-        int searched = 0;
+        int scannedKeyCount = 0;
         // Even the names of confidential keys are hidden, because cache keys often contain tokens.
-        IAsyncEnumerable<KeyValue> visible = (await gate.GetHiddenKeysAsync(context).ConfigureAwait(false)).VisibleParts(range).ToAsyncEnumerable()
+        IAsyncEnumerable<KeyValue> visible = (await guard.GetHiddenKeysAsync(context).ConfigureAwait(false)).VisibleSubranges(range)
+            .ToAsyncEnumerable()
             .SelectMany(part => store.EnumerateAsync(part, options, context.RequestAborted));
         await foreach (KeyValue pair in visible.ConfigureAwait(false))
         {
-            hasMore = found.Count == PageKeys || searched == SearchedKeysMax;
+            hasMore = found.Count == KeysPerPage || scannedKeyCount == SearchedKeysMax;
             if (hasMore)
                 break;
-            searched++;
+            scannedKeyCount++;
             last = pair.Key;
             // Values are read one by one, as they may be large.
             if (pair.Key.Span.IndexOf(searchText) >= 0
@@ -71,40 +72,41 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
                     .ConfigureAwait(false) is { } withValue)
                 found.Add(KeyResponse.Of(withValue, PreviewBytes));
         }
-        KeyPageResponse response = new() { Items = found, Next = hasMore ? Base64Url.EncodeToString(last.Span) : null, Searched = searched };
-        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.KeyPageResponse).ConfigureAwait(false);
+        KeyPageResponse response = new() { Items = found, Next = hasMore ? Base64Url.EncodeToString(last.Span) : null, Searched = scannedKeyCount };
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.KeyPageResponse).ConfigureAwait(false);
     }
 
     private async Task ListFolderAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        KeyPageResponse response = await new FolderReader(store, hidden, context.RequestAborted)
+        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        KeyPageResponse response = await new KeyFolderLister(store, hidden, context.RequestAborted)
             .ReadAsync(
-                ReadQueryBytes(context.Request, "prefix"), ReadQueryBytes(context.Request, "after"), PageKeys, PreviewBytes).ConfigureAwait(false);
-        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.KeyPageResponse).ConfigureAwait(false);
+                ReadQueryBytes(context.Request, "prefix"), ReadQueryBytes(context.Request, "after"), KeysPerPage, PreviewBytes).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.KeyPageResponse).ConfigureAwait(false);
     }
 
     private async Task GetAsync(HttpContext context)
     {
         byte[] key = ReadQueryBytes(context.Request, "key");
-        await gate.RequireAccessAsync(context, key).ConfigureAwait(false);
+        await guard.RequireAccessAsync(context, key).ConfigureAwait(false);
         if (await store.GetAsync(key, new ReadOptions { Serializable = true }, context.RequestAborted).ConfigureAwait(false) is { } pair)
-            await ConsoleGate.SendAsync(context, KeyResponse.Of(pair, ValueBytesMax), ConsoleJson.Default.KeyResponse).ConfigureAwait(false);
+            await ConsoleRequestGuard.SendJsonAsync(
+                context, KeyResponse.Of(pair, ValueBytesMax), ConsoleJsonContext.Default.KeyResponse).ConfigureAwait(false);
         else
-            await ConsoleGate.RefuseAsync(context, StatusCodes.Status404NotFound, "There is no such key.").ConfigureAwait(false);
+            await ConsoleRequestGuard.SendErrorAsync(context, StatusCodes.Status404NotFound, "There is no such key.").ConfigureAwait(false);
     }
 
     private async Task GetHistoryAsync(HttpContext context)
     {
         byte[] key = ReadQueryBytes(context.Request, "key");
-        await gate.RequireAccessAsync(context, key).ConfigureAwait(false);
+        await guard.RequireAccessAsync(context, key).ConfigureAwait(false);
         if (!long.TryParse(context.Request.Query["before"], CultureInfo.InvariantCulture, out long before))
             before = store.Status.Revision + 1;
         List<KeyResponse> versions = [];
         bool isCompacted = false;
         try
         {
-            while (versions.Count < PageVersions && before > 1
+            while (versions.Count < VersionsPerPage && before > 1
                 && await store.GetAsync(key, new ReadOptions { Serializable = true, Revision = before - 1 }, context.RequestAborted)
                     .ConfigureAwait(false) is { } pair)
             {
@@ -119,17 +121,17 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
         HistoryResponse response = new()
         {
             Items = versions,
-            Before = versions.Count == PageVersions && before > 1 ? before : null,
+            Before = versions.Count == VersionsPerPage && before > 1 ? before : null,
             IsCompacted = isCompacted,
         };
-        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.HistoryResponse).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.HistoryResponse).ConfigureAwait(false);
     }
 
     private async Task ChangeAsync(HttpContext context)
     {
-        KeyChange change = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.KeyChange).ConfigureAwait(false);
+        KeyEditRequest change = await ConsoleRequestGuard.ReadBodyAsync(context, ConsoleJsonContext.Default.KeyEditRequest).ConfigureAwait(false);
         byte[] key = Base64Url.DecodeFromChars(change.Key);
-        await gate.RequireAccessAsync(context, key).ConfigureAwait(false);
+        await guard.RequireAccessAsync(context, key).ConfigureAwait(false);
         KeyRange range = KeyRange.Single(key);
         Operation operation = change.Text is { } text
             ? Operation.Put(key, Encoding.UTF8.GetBytes(text), new PutOptions { KeepsLease = change.Revision != 0 })
@@ -139,10 +141,10 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
         if (result.Succeeded)
         {
             SuccessResponse response = new(change.Text is null ? "The key was deleted." : "The value was saved.", result.Revision);
-            await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.SuccessResponse).ConfigureAwait(false);
+            await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.SuccessResponse).ConfigureAwait(false);
             return;
         }
-        await ConsoleGate.RefuseAsync(
+        await ConsoleRequestGuard.SendErrorAsync(
             context, StatusCodes.Status409Conflict,
             change.Revision == 0
                 ? "The key already exists. Nothing was written."

@@ -12,22 +12,22 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Lists leases, and the holders and waiters of locks, elections and semaphores. Their keys have the form <c>name/lease</c>.</summary>
-internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
+internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard guard)
 {
     private const int LeasesMax = 200;
     private const int KeysMax = 20;
     private const int PreviewBytes = 160;
 
-    private static readonly byte[] Shared = "shared"u8.ToArray();
-    private static readonly ReadOptions Local = new() { Serializable = true };
+    private static readonly byte[] SharedLockValue = "shared"u8.ToArray();
+    private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
 
-    public void Map(RouteGroupBuilder console) => console.MapGet("api/leases", gate.Read(SendAsync));
+    public void Map(RouteGroupBuilder console) => console.MapGet("api/leases", guard.WrapRead(ListAsync));
 
-    private async Task SendAsync(HttpContext context)
+    private async Task ListAsync(HttpContext context)
     {
         IReadOnlyList<long> ids = await store.Leases.ListAsync(context.RequestAborted).ConfigureAwait(false);
-        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        ILookup<long, InstanceDto> instances = await FindInstancesAsync(context.RequestAborted).ConfigureAwait(false);
+        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ILookup<long, LeaseOwnerDto> owners = await FindLeaseOwnersAsync(context.RequestAborted).ConfigureAwait(false);
         List<LeaseDto> leases = [];
         List<KeyValue> lockKeys = [];
         foreach (long id in ids.Take(LeasesMax))
@@ -35,35 +35,35 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
             if (await store.Leases.GetAsync(id, withKeys: true, context.RequestAborted).ConfigureAwait(false) is not { } lease)
                 continue;
             ReadOnlyMemory<byte>[] visibleKeys = [.. lease.Keys.Where(key => !hidden.Contains(key))];
-            leases.Add(Describe(lease, visibleKeys, instances[id].FirstOrDefault()));
-            foreach (ReadOnlyMemory<byte> key in visibleKeys.Where(key => NameLength(key.Span, id) > 0))
+            leases.Add(Describe(lease, visibleKeys, owners[id].FirstOrDefault()));
+            foreach (ReadOnlyMemory<byte> key in visibleKeys.Where(key => LockNameLength(key.Span, id) > 0))
             {
-                if (!await IsJobOrQueueKeyAsync(key[..NameLength(key.Span, id)], context.RequestAborted).ConfigureAwait(false)
-                    && await store.GetAsync(key, Local, context.RequestAborted).ConfigureAwait(false) is { } lockKey)
+                if (!await IsJobOrQueueKeyAsync(key[..LockNameLength(key.Span, id)], context.RequestAborted).ConfigureAwait(false)
+                    && await store.GetAsync(key, LocalReadOptions, context.RequestAborted).ConfigureAwait(false) is { } lockKey)
                     lockKeys.Add(lockKey);
             }
         }
-        LeasesResponse response = new() { Count = ids.Count, Leases = leases, Lines = BuildWaitQueues(lockKeys, instances) };
-        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.LeasesResponse).ConfigureAwait(false);
+        LeasesResponse response = new() { Count = ids.Count, Leases = leases, Lines = BuildWaitQueues(lockKeys, owners) };
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.LeasesResponse).ConfigureAwait(false);
     }
 
     // A lock key identifies only a lease. To find its owner, ask each member which leases its process holds.
-    private async Task<ILookup<long, InstanceDto>> FindInstancesAsync(CancellationToken cancellationToken)
+    private async Task<ILookup<long, LeaseOwnerDto>> FindLeaseOwnersAsync(CancellationToken cancellationToken)
     {
         ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false, cancellationToken).ConfigureAwait(false));
         return facts.Answers.SelectMany(static member => member.Leases, static (member, lease) => (member, lease)).ToLookup(
             static pair => pair.lease,
-            pair => new InstanceDto(store.Diagnostics.LabelOf(new NodeId(pair.member.Id)), pair.member.Host, pair.member.Process));
+            pair => new LeaseOwnerDto(store.Diagnostics.LabelOf(new NodeId(pair.member.Id)), pair.member.Host, pair.member.Process));
     }
 
-    private static LeaseDto Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] visibleKeys, InstanceDto? instance) => new()
+    private static LeaseDto Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] visibleKeys, LeaseOwnerDto? instance) => new()
     {
         Instance = instance,
         Id = LeaseDto.FormatId(lease.Id),
         Seconds = lease.TimeToLive.TotalSeconds,
         SecondsLeft = lease.Remaining.TotalSeconds,
         KeyCount = lease.Keys.Count,
-        Keys = [.. visibleKeys.Take(KeysMax).Select(static key => DisplayBytes.OfKey(key.Span))],
+        Keys = [.. visibleKeys.Take(KeysMax).Select(static key => BytesPreviewDto.OfKey(key.Span))],
     };
 
     // A job's replicas, and a queue's idle consumers of release 0.3, have keys like those of a lock. The pages for jobs and queues show them.
@@ -72,37 +72,38 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
         const string ConsumersSuffix = "/takers";
         string name = Encoding.UTF8.GetString(lockName.Span);
         return name.EndsWith(ConsumersSuffix, StringComparison.Ordinal)
-            ? await store.GetAsync(QueueKeys.NameRoot + name[..^ConsumersSuffix.Length], Local, cancellationToken).ConfigureAwait(false) is not null
-            : name.StartsWith(JobKeys.Root, StringComparison.Ordinal);
+            ? await store.GetAsync(QueueKeys.QueueListPrefix + name[..^ConsumersSuffix.Length], LocalReadOptions, cancellationToken)
+                .ConfigureAwait(false) is not null
+            : name.StartsWith(JobKeys.RootPrefix, StringComparison.Ordinal);
     }
 
     // Returns the length of the name in a key of the form name/lease, or 0 for any other key.
-    private static int NameLength(ReadOnlySpan<byte> key, long lease)
+    private static int LockNameLength(ReadOnlySpan<byte> key, long lease)
     {
-        byte[] end = Encoding.UTF8.GetBytes($"/{LeaseDto.FormatId(lease)}");
-        return key.EndsWith(end) ? key.Length - end.Length : 0;
+        byte[] suffix = Encoding.UTF8.GetBytes($"/{LeaseDto.FormatId(lease)}");
+        return key.EndsWith(suffix) ? key.Length - suffix.Length : 0;
     }
 
-    private static List<WaitQueueDto> BuildWaitQueues(List<KeyValue> lockKeys, ILookup<long, InstanceDto> instances) =>
+    private static List<WaitQueueDto> BuildWaitQueues(List<KeyValue> lockKeys, ILookup<long, LeaseOwnerDto> owners) =>
     [
-        .. lockKeys.GroupBy(static lockKey => Convert.ToHexString(lockKey.Key.Span[..NameLength(lockKey.Key.Span, lockKey.Lease)]))
+        .. lockKeys.GroupBy(static lockKey => Convert.ToHexString(lockKey.Key.Span[..LockNameLength(lockKey.Key.Span, lockKey.Lease)]))
             .OrderBy(static waitQueue => waitQueue.Key, StringComparer.Ordinal)
             .Select(waitQueue => new WaitQueueDto
             {
-                Name = DisplayBytes.OfKey(Convert.FromHexString(waitQueue.Key)),
-                Places = BuildContenders([.. waitQueue.OrderBy(static lockKey => lockKey.CreateRevision)], instances),
+                Name = BytesPreviewDto.OfKey(Convert.FromHexString(waitQueue.Key)),
+                Places = BuildContenders([.. waitQueue.OrderBy(static lockKey => lockKey.CreateRevision)], owners),
             }),
     ];
 
     // The first contender is a holder. If it holds a shared lock, the shared contenders that directly follow it are holders too.
-    private static List<ContenderDto> BuildContenders(List<KeyValue> waitQueue, ILookup<long, InstanceDto> instances)
+    private static List<LockContenderDto> BuildContenders(List<KeyValue> waitQueue, ILookup<long, LeaseOwnerDto> owners)
     {
-        int sharedHolders = waitQueue.TakeWhile(static lockKey => lockKey.Value.Span.SequenceEqual(Shared)).Count();
+        int sharedHolders = waitQueue.TakeWhile(static lockKey => lockKey.Value.Span.SequenceEqual(SharedLockValue)).Count();
         return
         [
-            .. waitQueue.Select((lockKey, index) => new ContenderDto(
-                DisplayBytes.OfKey(lockKey.Key.Span), DisplayBytes.OfValue(lockKey.Value.Span, PreviewBytes), LeaseDto.FormatId(lockKey.Lease),
-                lockKey.CreateRevision, index < Math.Max(1, sharedHolders), instances[lockKey.Lease].FirstOrDefault())),
+            .. waitQueue.Select((lockKey, index) => new LockContenderDto(
+                BytesPreviewDto.OfKey(lockKey.Key.Span), BytesPreviewDto.OfValue(lockKey.Value.Span, PreviewBytes), LeaseDto.FormatId(lockKey.Lease),
+                lockKey.CreateRevision, index < Math.Max(1, sharedHolders), owners[lockKey.Lease].FirstOrDefault())),
         ];
     }
 }

@@ -9,19 +9,20 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>The operator actions: leadership transfer, member removal, compaction and backup.</summary>
-internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, TimeProvider time)
+internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard guard, TimeProvider time)
 {
     public void Map(RouteGroupBuilder console)
     {
-        console.MapPost("api/transfer", gate.Write(TransferAsync));
-        console.MapPost("api/remove", gate.Write(RemoveAsync));
-        console.MapPost("api/compact", gate.Write(CompactAsync));
-        console.MapPost("api/backup", gate.Write(BackUpAsync));
+        console.MapPost("api/transfer", guard.WrapWrite(TransferLeadershipAsync));
+        console.MapPost("api/remove", guard.WrapWrite(RemoveMemberAsync));
+        console.MapPost("api/compact", guard.WrapWrite(CompactAsync));
+        console.MapPost("api/backup", guard.WrapWrite(BackUpAsync));
     }
 
-    private async Task TransferAsync(HttpContext context)
+    private async Task TransferLeadershipAsync(HttpContext context)
     {
-        NodeId member = MemberOf(await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false));
+        NodeId member = MemberOf(
+            await ConsoleRequestGuard.ReadBodyAsync(context, ConsoleJsonContext.Default.AdminActionRequest).ConfigureAwait(false));
         string name = store.Diagnostics.LabelOf(member);
         if (store.Status.Health?.Absent.Contains(member) == true)
             throw new BadHttpRequestException($"Member {name} is unreachable, so it cannot become the leader.", StatusCodes.Status409Conflict);
@@ -29,9 +30,10 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
         await SendSuccessAsync(context, $"Member {name} leads.").ConfigureAwait(false);
     }
 
-    private async Task RemoveAsync(HttpContext context)
+    private async Task RemoveMemberAsync(HttpContext context)
     {
-        OperatorParameters parameters = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
+        AdminActionRequest parameters = await ConsoleRequestGuard.ReadBodyAsync(
+            context, ConsoleJsonContext.Default.AdminActionRequest).ConfigureAwait(false);
         NodeId member = MemberOf(parameters);
         string name = store.Diagnostics.LabelOf(member);
         MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = parameters.Force };
@@ -42,7 +44,8 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
         catch (RaftKvException error) when (error.Error == RaftKvError.UnhealthyCluster)
         {
             ErrorResponse response = new() { Error = error.Message, MayBeForced = true };
-            await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.ErrorResponse, StatusCodes.Status409Conflict).ConfigureAwait(false);
+            await ConsoleRequestGuard.SendJsonAsync(
+                context, response, ConsoleJsonContext.Default.ErrorResponse, StatusCodes.Status409Conflict).ConfigureAwait(false);
             return;
         }
         await SendSuccessAsync(context, $"Member {name} was removed.").ConfigureAwait(false);
@@ -50,14 +53,15 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
 
     private async Task CompactAsync(HttpContext context)
     {
-        OperatorParameters parameters = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
+        AdminActionRequest parameters = await ConsoleRequestGuard.ReadBodyAsync(
+            context, ConsoleJsonContext.Default.AdminActionRequest).ConfigureAwait(false);
         await store.CompactAsync(parameters.Revision, context.RequestAborted).ConfigureAwait(false);
         await SendSuccessAsync(context, $"History is kept from revision {parameters.Revision} on.").ConfigureAwait(false);
     }
 
     private async Task BackUpAsync(HttpContext context)
     {
-        await gate.RequireAccessToBackupAsync(context).ConfigureAwait(false);
+        await guard.RequireAccessToBackupAsync(context).ConfigureAwait(false);
         string name = string.Create(CultureInfo.InvariantCulture, $"raftkv-{time.GetUtcNow():yyyyMMdd-HHmmss}.backup");
         context.Response.ContentType = "application/octet-stream";
         context.Response.Headers.ContentDisposition = $"attachment; filename={name}";
@@ -78,7 +82,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
         }
     }
 
-    private NodeId MemberOf(OperatorParameters parameters)
+    private NodeId MemberOf(AdminActionRequest parameters)
     {
         NodeId member = new(parameters.Member);
         return store.Members.List().Any(known => known.NodeId == member)
@@ -87,5 +91,5 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
     }
 
     private static Task SendSuccessAsync(HttpContext context, string text) =>
-        ConsoleGate.SendAsync(context, new SuccessResponse(text), ConsoleJson.Default.SuccessResponse);
+        ConsoleRequestGuard.SendJsonAsync(context, new SuccessResponse(text), ConsoleJsonContext.Default.SuccessResponse);
 }

@@ -10,63 +10,74 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Shows queues and their items, and requeues or deletes a dead letter.</summary>
-internal sealed class QueueEndpoints(KeyValueStore store, WorkOperations work, ConsoleGate gate)
+internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueOperations work, ConsoleRequestGuard guard)
 {
     private const int QueuesMax = 100;
     private const int DeadLettersMax = 50;
-    private const int PageItems = 20;
+    private const int ItemsPerPage = 20;
     private const int ValueBytesMax = 200;
 
     public void Map(RouteGroupBuilder console)
     {
-        console.MapGet("api/queues", gate.Read(ListAsync));
-        console.MapGet("api/queue", gate.Read(ShowAsync));
-        console.MapGet("api/queue/items", gate.Read(ListItemsAsync));
-        console.MapPost("api/queue/requeue", gate.Write(context => ChangeAsync(context, store.Queues.RequeueDeadLetterAsync, "requeued")));
-        console.MapPost("api/queue/delete", gate.Write(context => ChangeAsync(context, store.Queues.DeleteDeadLetterAsync, "deleted")));
+        console.MapGet("api/queues", guard.WrapRead(ListAsync));
+        console.MapGet("api/queue", guard.WrapRead(ShowAsync));
+        console.MapGet("api/queue/items", guard.WrapRead(ListItemsAsync));
+        console.MapPost(
+            "api/queue/requeue", guard.WrapWrite(context => ChangeDeadLetterAsync(context, store.Queues.RequeueDeadLetterAsync, "requeued")));
+        console.MapPost(
+            "api/queue/delete", guard.WrapWrite(context => ChangeDeadLetterAsync(context, store.Queues.DeleteDeadLetterAsync, "deleted")));
     }
 
     private static QueueItemDto Describe(ListedItem item) => new(
-        item.Id, DisplayBytes.OfValue(item.Value.Span, ValueBytesMax) with { Length = item.ValueBytes }, item.Attempts, item.Reason, item.Replica,
+        item.Id, BytesPreviewDto.OfValue(item.Value.Span, ValueBytesMax) with { Length = item.ValueBytes }, item.Attempts, item.Reason, item.Replica,
         item.Since, item.DueTime, item.IsHung);
 
     private async Task ListAsync(HttpContext context)
     {
-        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        QueueList list = await work.ListQueuesAsync(QueuesMax, name => WorkAccess.IsListed(CheckNames.Queue, name, hidden), context.RequestAborted)
+        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        QueueList list = await work.ListQueuesAsync(
+            QueuesMax, name => JobQueueAccessPolicy.IsVisible(CheckNames.Queue, name, hidden), context.RequestAborted)
             .ConfigureAwait(false);
-        await ConsoleGate.SendAsync(context, list, WorkJson.Default.QueueList).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(context, list, WorkJson.Default.QueueList).ConfigureAwait(false);
     }
 
     private async Task ShowAsync(HttpContext context)
     {
         string name = await RequireAccessAsync(context, context.Request.Query["name"]).ConfigureAwait(false);
-        OperatorRequest request = new(WorkOperations.QueueItems) { Name = name, State = "dead", Limit = DeadLettersMax };
-        ItemList dead = await work.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
+        OperatorRequest request = new(JobAndQueueOperations.QueueItems) { Name = name, State = "dead", Limit = DeadLettersMax };
+        QueueItemListing dead = await work.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueSummary queue = await QueueSummary.ReadAsync(store, name, context.RequestAborted).ConfigureAwait(false);
         QueueResponse response = new(queue) { Letters = [.. dead.Items.Select(Describe)] };
-        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.QueueResponse).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueResponse).ConfigureAwait(false);
     }
 
     private async Task ListItemsAsync(HttpContext context)
     {
         IQueryCollection query = context.Request.Query;
         string name = await RequireAccessAsync(context, query["name"]).ConfigureAwait(false);
-        OperatorRequest request = new(WorkOperations.QueueItems) { Name = name, State = query["state"], After = query["after"], Limit = PageItems };
-        ItemList page = await work.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
+        OperatorRequest request = new(JobAndQueueOperations.QueueItems)
+        {
+            Name = name,
+            State = query["state"],
+            After = query["after"],
+            Limit = ItemsPerPage,
+        };
+        QueueItemListing page = await work.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueItemsResponse response = new([.. page.Items.Select(Describe)], page.Next);
-        await ConsoleGate.SendAsync(context, response, ConsoleJson.Default.QueueItemsResponse).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueItemsResponse).ConfigureAwait(false);
     }
 
-    private async Task ChangeAsync(HttpContext context, Func<string, string, CancellationToken, ValueTask<bool>> change, string verb)
+    private async Task ChangeDeadLetterAsync(HttpContext context, Func<string, string, CancellationToken, ValueTask<bool>> change, string verb)
     {
-        DeadLetterParameters parameters = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.DeadLetterParameters).ConfigureAwait(false);
+        DeadLetterParameters parameters = await ConsoleRequestGuard.ReadBodyAsync(
+            context, ConsoleJsonContext.Default.DeadLetterParameters).ConfigureAwait(false);
         string name = await RequireAccessAsync(context, parameters.Queue).ConfigureAwait(false);
         if (!await change(name, parameters.Id ?? "", context.RequestAborted).ConfigureAwait(false))
             throw new BadHttpRequestException($"The queue '{name}' has no such dead letter. Reload the list.", StatusCodes.Status404NotFound);
-        await ConsoleGate.SendAsync(
-            context, new SuccessResponse($"The dead letter was {verb}."), ConsoleJson.Default.SuccessResponse).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(
+            context, new SuccessResponse($"The dead letter was {verb}."), ConsoleJsonContext.Default.SuccessResponse).ConfigureAwait(false);
     }
 
-    private Task<string> RequireAccessAsync(HttpContext context, string? name) => WorkAccess.RequireAsync(gate, context, CheckNames.Queue, name);
+    private Task<string> RequireAccessAsync(HttpContext context, string? name) =>
+        JobQueueAccessPolicy.RequireAccessAsync(guard, context, CheckNames.Queue, name);
 }

@@ -11,26 +11,28 @@ using RaftKv.WebConsole.Members;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>The cluster overview. It comes from this member's state and the other members' reports, so it works without a leader.</summary>
-internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor, ClusterExaminer examiner, ConsoleGate gate)
+internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor, ClusterDiagnosisCache diagnosisCache, ConsoleRequestGuard guard)
 {
-    public void Map(RouteGroupBuilder console) => console.MapGet("api/status", gate.Read(SendAsync));
+    public void Map(RouteGroupBuilder console) => console.MapGet("api/status", guard.WrapRead(SendStatusAsync));
 
-    private async Task SendAsync(HttpContext context)
+    private async Task SendStatusAsync(HttpContext context)
     {
-        Examination examination = await examiner.GetAsync().WaitAsync(context.RequestAborted).ConfigureAwait(false);
-        bool mayWrite = await gate.MayWriteAsync(context).ConfigureAwait(false);
-        if (!await ObjectEndpoints.MayReadAsync(gate, context).ConfigureAwait(false))
-            examination = examination with { Findings = ObjectEndpoints.Redact(examination) };
-        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        examination = examination with
+        ClusterDiagnosisResult diagnosis = await diagnosisCache.GetAsync().WaitAsync(context.RequestAborted).ConfigureAwait(false);
+        bool mayWrite = await guard.MayWriteAsync(context).ConfigureAwait(false);
+        if (!await ReplicatedObjectEndpoints.MayReadAsync(guard, context).ConfigureAwait(false))
+            diagnosis = diagnosis with { Findings = ReplicatedObjectEndpoints.Redact(diagnosis) };
+        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        diagnosis = diagnosis with
         {
             Findings =
-                [.. examination.Findings.Where(finding => finding.Subject is null || WorkAccess.IsListed(finding.Check, finding.Subject, hidden))],
+                [.. diagnosis.Findings.Where(
+                    finding => finding.Subject is null || JobQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, hidden))],
         };
-        await ConsoleGate.SendAsync(context, Describe(examination, mayWrite), ConsoleJson.Default.ClusterStatusResponse).ConfigureAwait(false);
+        await ConsoleRequestGuard.SendJsonAsync(
+            context, Describe(diagnosis, mayWrite), ConsoleJsonContext.Default.ClusterStatusResponse).ConfigureAwait(false);
     }
 
-    private ClusterStatusResponse Describe(Examination examination, bool mayWrite)
+    private ClusterStatusResponse Describe(ClusterDiagnosisResult diagnosis, bool mayWrite)
     {
         KeyValueStoreStatus status = store.Status;
         return new ClusterStatusResponse
@@ -46,10 +48,10 @@ internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor
             Activity = status.Conflict
                 ?? (status.Health is { IsDegraded: true } health ? health.Activity : status.Fault is null ? status.NotReadyReason : null),
             MayWrite = mayWrite,
-            Members = [.. store.Members.List().Select(member => Describe(MemberEntry.Of(member), status, examination.Facts))],
+            Members = [.. store.Members.List().Select(member => Describe(MemberEntry.Of(member), status, diagnosis.Facts))],
             Alarms = [.. store.Alarms.Current.Select(monitor.Events.Describe)],
-            Findings = examination.Findings,
-            Backup = examination.Facts.FindBackup(),
+            Findings = diagnosis.Findings,
+            Backup = diagnosis.Facts.FindBackup(),
             Samples = monitor.Charts.List(),
             Events = monitor.Events.List(),
         };
@@ -61,19 +63,19 @@ internal sealed class StatusEndpoint(KeyValueStore store, ConsoleMonitor monitor
         ListedMember member = ListedMember.Of(entry, store.Diagnostics.LabelOf(id));
         bool isSelf = id == status.NodeId;
         MemberFacts? memberFacts = facts.FactsOf(member.Id);
-        bool isActive = isSelf || (!status.Health?.Absent.Contains(id) ?? memberFacts is not null);
+        bool isReachable = isSelf || (!status.Health?.Absent.Contains(id) ?? memberFacts is not null);
         string role = member.RoleText(id == status.Leader ? Role.Leader : isSelf ? status.Role : Role.Follower);
         return new MemberDto
         {
             Id = member.Id,
             Name = member.Name,
             IsSelf = isSelf,
-            MayLead = isActive && member.Kind == MemberKind.Voter && status.Leader is { } leader && leader != id,
+            MayLead = isReachable && member.Kind == MemberKind.Voter && status.Leader is { } leader && leader != id,
             Host = memberFacts?.Host,
             Zone = memberFacts?.Zone,
             Role = char.ToUpperInvariant(role[0]) + role[1..],
             Address = member.Address,
-            IsActive = isActive,
+            IsActive = isReachable,
             Lag = entry.Lag ?? facts.FindLeader()?.Peers.FirstOrDefault(peer => peer.Id == member.Id)?.Lag,
             StoreBytes = isSelf ? status.StoreBytes : memberFacts?.StoreBytes,
             StoreBytesUsed = isSelf ? status.StoreBytesUsed : memberFacts?.StoreBytesUsed,

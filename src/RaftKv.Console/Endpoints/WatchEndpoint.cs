@@ -10,47 +10,47 @@ namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Streams key changes as server-sent events.</summary>
 /// <remarks>
-/// The application authorizes only the start of a request. So a stream ends after <see cref="Lifetime"/>, and the browser must pass authorization
-/// again. The browser resumes from the stream's last event ID, so it misses no change.
+/// The application authorizes only the start of a request. So a stream ends after <see cref="StreamLifetime"/>, and the browser must pass
+/// authorization again. The browser resumes from the stream's last event ID, so it misses no change.
 /// </remarks>
-internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeProvider time, CancellationToken stopping)
+internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard guard, TimeProvider time, CancellationToken stopping)
 {
     private const int PreviewBytes = 160;
     private const int BatchBytes = 64 * 1024;
 
-    private static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(30);
-    private static readonly byte[] EventStart = "data: "u8.ToArray();
-    private static readonly byte[] EventEnd = "\n\n"u8.ToArray();
+    private static readonly TimeSpan StreamLifetime = TimeSpan.FromSeconds(30);
+    private static readonly byte[] EventPrefix = "data: "u8.ToArray();
+    private static readonly byte[] EventSuffix = "\n\n"u8.ToArray();
 
-    private readonly WatchResumptions _resumptions = new(time);
+    private readonly WatchResumptionTracker _resumptions = new(time);
 
-    public void Map(RouteGroupBuilder console) => console.MapGet("api/watch", gate.Read(SendAsync));
+    public void Map(RouteGroupBuilder console) => console.MapGet("api/watch", guard.WrapRead(StreamChangesAsync));
 
-    private async Task SendAsync(HttpContext context)
+    private async Task StreamChangesAsync(HttpContext context)
     {
-        using CancellationTokenSource expiry = new(Lifetime, time);
+        using CancellationTokenSource expiry = new(StreamLifetime, time);
         // End the stream at shutdown, so that an open page does not delay it.
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
-        using CancellationTokenSource endOrExpiry = CancellationTokenSource.CreateLinkedTokenSource(end.Token, expiry.Token);
+        using CancellationTokenSource abortSource = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
+        using CancellationTokenSource abortOrExpiry = CancellationTokenSource.CreateLinkedTokenSource(abortSource.Token, expiry.Token);
         bool resumes = long.TryParse(
             context.Request.Headers["Last-Event-ID"], NumberStyles.None, CultureInfo.InvariantCulture, out long sentRevision);
-        bool isRecorded = resumes && _resumptions.TryTake(context, sentRevision);
+        bool isAlreadyAudited = resumes && _resumptions.TryConsumeResumption(context, sentRevision);
         if (!resumes || sentRevision < store.Status.CompactedRevision || sentRevision is 0 or long.MaxValue)
             sentRevision = store.Status.Revision;
         KeyRange range = KeyRange.Prefix(KeyEndpoints.ReadQueryBytes(context.Request, "prefix"));
-        ConfidentialKeys hidden = await gate.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        ConfidentialKeys hidden = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         // The revision is 0 until the store has opened.
         WatchOptions options = new() { FromRevision = sentRevision == 0 ? 0 : sentRevision + 1, BatchBytesMax = BatchBytes };
-        IAsyncEnumerable<WatchBatch> changes = store.WatchAsync(range, options, endOrExpiry.Token);
-        if (!isRecorded)
-            gate.AuditStreamStart(context);
+        IAsyncEnumerable<WatchBatch> changes = store.WatchAsync(range, options, abortOrExpiry.Token);
+        if (!isAlreadyAudited)
+            guard.AuditStreamStart(context);
         context.Response.ContentType = "text/event-stream";
         try
         {
             // Clear the ID. Otherwise the browser would send it again after a broken connection, and get changes twice.
             if (resumes)
-                await context.Response.WriteAsync("id:\n\n", end.Token).ConfigureAwait(false);
-            await context.Response.Body.FlushAsync(end.Token).ConfigureAwait(false);
+                await context.Response.WriteAsync("id:\n\n", abortSource.Token).ConfigureAwait(false);
+            await context.Response.Body.FlushAsync(abortSource.Token).ConfigureAwait(false);
             await foreach (WatchBatch batch in changes.ConfigureAwait(false))
             {
                 expiry.Token.ThrowIfCancellationRequested();
@@ -58,26 +58,27 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeP
                 ChangesResponse response = new() { Items = [.. batch.Events.Where(change => !hidden.Contains(change.Key)).Select(Describe)] };
                 if (response.Items.Count == 0)
                     continue;
-                await context.Response.Body.WriteAsync(EventStart, end.Token).ConfigureAwait(false);
-                await JsonSerializer.SerializeAsync(context.Response.Body, response, ConsoleJson.Default.ChangesResponse, end.Token)
+                await context.Response.Body.WriteAsync(EventPrefix, abortSource.Token).ConfigureAwait(false);
+                await JsonSerializer.SerializeAsync(context.Response.Body, response, ConsoleJsonContext.Default.ChangesResponse, abortSource.Token)
                     .ConfigureAwait(false);
-                await context.Response.Body.WriteAsync(EventEnd, end.Token).ConfigureAwait(false);
-                await context.Response.Body.FlushAsync(end.Token).ConfigureAwait(false);
+                await context.Response.Body.WriteAsync(EventSuffix, abortSource.Token).ConfigureAwait(false);
+                await context.Response.Body.FlushAsync(abortSource.Token).ConfigureAwait(false);
             }
         }
-        catch (Exception error) when (error is OperationCanceledException or ObjectDisposedException && end.IsCancellationRequested)
+        catch (Exception error) when (error is OperationCanceledException or ObjectDisposedException && abortSource.IsCancellationRequested)
         {
             // The page was closed, or the application is stopping.
         }
         catch (OperationCanceledException) when (expiry.IsCancellationRequested)
         {
-            _resumptions.Expect(context, sentRevision);
-            await context.Response.WriteAsync(FormattableString.Invariant($"retry: 250\nid: {sentRevision}\n\n"), end.Token).ConfigureAwait(false);
+            _resumptions.ExpectResumption(context, sentRevision);
+            await context.Response.WriteAsync(
+                FormattableString.Invariant($"retry: 250\nid: {sentRevision}\n\n"), abortSource.Token).ConfigureAwait(false);
         }
     }
 
     private static KeyChangeDto Describe(WatchEvent change) => new(
-        DisplayBytes.OfKey(change.Key.Span),
-        change.Current is { } pair ? DisplayBytes.OfValue(pair.Value.Span, PreviewBytes) : null,
+        BytesPreviewDto.OfKey(change.Key.Span),
+        change.Current is { } pair ? BytesPreviewDto.OfValue(pair.Value.Span, PreviewBytes) : null,
         change.Revision);
 }

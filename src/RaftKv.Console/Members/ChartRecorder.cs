@@ -13,14 +13,14 @@ internal sealed class ChartRecorder : IDisposable
     private readonly KeyValueStore _store;
     private readonly TimeProvider _time;
     private readonly MeterListener _listener = new();
-    private readonly DurationHistogram _writes = new();
-    private readonly DurationHistogram _flushes = new();
+    private readonly DurationHistogram _writeDurations = new();
+    private readonly DurationHistogram _flushDurations = new();
     private readonly Lock _lock = new();
     private readonly Queue<ChartSampleDto> _samples = new();
-    private (long At, long Revision)? _last;
+    private (long At, long Revision)? _lastSample;
 
     // Selects this member's measurements, because a process may run several members. With discovery, the ID is known only once the store is open.
-    private long _member;
+    private long _memberId;
 
     public ChartRecorder(KeyValueStore store, TimeProvider time)
     {
@@ -28,8 +28,8 @@ internal sealed class ChartRecorder : IDisposable
         _listener.InstrumentPublished = Subscribe;
         _listener.SetMeasurementEventCallback<double>((_, seconds, _, state) =>
         {
-            Source source = (Source)state!;
-            if (source.Member == Volatile.Read(ref _member))
+            InstrumentState source = (InstrumentState)state!;
+            if (source.Member == Volatile.Read(ref _memberId))
                 source.Histogram.Add(seconds);
         });
         _listener.Start();
@@ -46,20 +46,20 @@ internal sealed class ChartRecorder : IDisposable
     public void Sample()
     {
         KeyValueStoreStatus status = _store.Status;
-        Volatile.Write(ref _member, status.NodeId.Value);
+        Volatile.Write(ref _memberId, status.NodeId.Value);
         // Wait until the member is ready, because catching up after startup would inflate the write rate.
-        if (status.Fault is not null || (_last is null && !status.IsReady))
+        if (status.Fault is not null || (_lastSample is null && !status.IsReady))
             return;
-        if (_last is var (sampledAt, revision))
+        if (_lastSample is var (sampledAt, revision))
         {
             TimeSpan elapsed = _time.GetElapsedTime(sampledAt);
             if (elapsed < Interval)
                 return;
             Add(new ChartSampleDto(
                 _time.GetUtcNow().ToUnixTimeMilliseconds(), Math.Round(Math.Max(0, status.Revision - revision) / elapsed.TotalSeconds, 1),
-                _writes.TakeQuantile(0.99), _flushes.TakeQuantile(0.99), status.StoreBytesUsed));
+                _writeDurations.GetQuantileAndReset(0.99), _flushDurations.GetQuantileAndReset(0.99), status.StoreBytesUsed));
         }
-        _last = (_time.GetTimestamp(), status.Revision);
+        _lastSample = (_time.GetTimestamp(), status.Revision);
     }
 
     public void Dispose() => _listener.Dispose();
@@ -78,16 +78,16 @@ internal sealed class ChartRecorder : IDisposable
     {
         DurationHistogram? histogram = instrument.Name switch
         {
-            "raftkv.proposal.duration" => _writes,
-            "raftkv.log.write.duration" => _flushes,
+            "raftkv.proposal.duration" => _writeDurations,
+            "raftkv.log.write.duration" => _flushDurations,
             _ => null,
         };
         if (histogram is not null && Equals(TagOf(instrument, "raftkv.cluster"), _store.Diagnostics.ClusterId)
             && TagOf(instrument, "raftkv.node") is long member)
-            listener.EnableMeasurementEvents(instrument, new Source(member, histogram));
+            listener.EnableMeasurementEvents(instrument, new InstrumentState(member, histogram));
     }
 
     private static object? TagOf(Instrument instrument, string name) => instrument.Meter.Tags?.FirstOrDefault(tag => tag.Key == name).Value;
 
-    private sealed record Source(long Member, DurationHistogram Histogram);
+    private sealed record InstrumentState(long Member, DurationHistogram Histogram);
 }

@@ -5,13 +5,13 @@ internal sealed class ConsoleMonitor(KeyValueStore store, TimeProvider time) : I
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    public ClusterEvents Events { get; } = new(store, time);
+    public ClusterEventRecorder Events { get; } = new(store, time);
 
     public ChartRecorder Charts { get; } = new(store, time);
 
     public void Start(CancellationToken stopping)
     {
-        _ = Task.Run(() => Events.FollowLeaderAsync(stopping), stopping);
+        _ = Task.Run(() => Events.RecordLeaderChangesAsync(stopping), stopping);
         _ = Task.Run(() => PollAsync(stopping), stopping);
     }
 

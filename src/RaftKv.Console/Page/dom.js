@@ -28,7 +28,7 @@ export function row(columns, cells) {
     return element("tr", {}, ...cells.map((cell, at) => element("td", { "data-label": columns[at] }, ...[cell ?? []].flat())));
 }
 
-// Renders a DisplayBytes as text or as hexadecimal.
+// Renders a BytesPreviewDto as text or as hexadecimal.
 export function data(bytes) {
     if (bytes.text === undefined)
         return element("span", { class: "data binary" }, `binary, ${size(bytes.length)}: ${bytes.hex}${bytes.isCut ? "…" : ""}`);

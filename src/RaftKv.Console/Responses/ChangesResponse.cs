@@ -7,4 +7,4 @@ internal sealed class ChangesResponse
 }
 
 /// <summary>One change of one key; a deletion has no value.</summary>
-internal sealed record KeyChangeDto(DisplayBytes Key, DisplayBytes? Value, long Revision);
+internal sealed record KeyChangeDto(BytesPreviewDto Key, BytesPreviewDto? Value, long Revision);

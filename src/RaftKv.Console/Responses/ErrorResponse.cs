@@ -8,7 +8,7 @@ internal sealed class ErrorResponse
     /// <summary>Whether the request may have been applied despite the error.</summary>
     public bool MayHaveHappened { get; init; }
 
-    /// <summary>Whether the operator can override the refusal with <see cref="OperatorParameters.Force"/>.</summary>
+    /// <summary>Whether the operator can override the refusal with <see cref="AdminActionRequest.Force"/>.</summary>
     public bool MayBeForced { get; init; }
 }
 

@@ -3,9 +3,9 @@ namespace RaftKv.WebConsole.Responses;
 /// <summary>A key with its value, which may be truncated.</summary>
 internal sealed class KeyResponse
 {
-    public required DisplayBytes Key { get; init; }
+    public required BytesPreviewDto Key { get; init; }
 
-    public required DisplayBytes Value { get; init; }
+    public required BytesPreviewDto Value { get; init; }
 
     public required long Version { get; init; }
 
@@ -18,8 +18,8 @@ internal sealed class KeyResponse
 
     public static KeyResponse Of(KeyValue pair, int valueBytesMax) => new()
     {
-        Key = DisplayBytes.OfKey(pair.Key.Span),
-        Value = DisplayBytes.OfValue(pair.Value.Span, valueBytesMax),
+        Key = BytesPreviewDto.OfKey(pair.Key.Span),
+        Value = BytesPreviewDto.OfValue(pair.Value.Span, valueBytesMax),
         Version = pair.Version,
         CreateRevision = pair.CreateRevision,
         ModRevision = pair.ModRevision,
@@ -47,7 +47,7 @@ internal sealed class KeyPageResponse
 /// <param name="Count">The number of keys, up to a limit.</param>
 /// <param name="HasMore">Whether there are more keys than were counted.</param>
 /// <param name="Position">The number of keys on the page that precede the folder.</param>
-internal sealed record FolderDto(DisplayBytes Prefix, int Count, bool HasMore, int Position);
+internal sealed record FolderDto(BytesPreviewDto Prefix, int Count, bool HasMore, int Position);
 
 /// <summary>Versions of a key, the newest first.</summary>
 internal sealed class HistoryResponse

@@ -8,7 +8,7 @@ internal sealed class LeaseDto
     public required string Id { get; init; }
 
     /// <summary>The member whose process uses the lease for a lock, election or semaphore. Null for a client's lease, and for other uses.</summary>
-    public required InstanceDto? Instance { get; init; }
+    public required LeaseOwnerDto? Instance { get; init; }
 
     public required double Seconds { get; init; }
 
@@ -17,7 +17,7 @@ internal sealed class LeaseDto
     public required int KeyCount { get; init; }
 
     /// <summary>The first keys.</summary>
-    public required IReadOnlyList<DisplayBytes> Keys { get; init; }
+    public required IReadOnlyList<BytesPreviewDto> Keys { get; init; }
 
     /// <summary>Formats a lease ID in hexadecimal, as in etcd's tools and in lock keys.</summary>
     public static string FormatId(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
@@ -26,16 +26,17 @@ internal sealed class LeaseDto
 /// <summary>The holders and waiters of one lock, election or semaphore.</summary>
 internal sealed class WaitQueueDto
 {
-    public required DisplayBytes Name { get; init; }
+    public required BytesPreviewDto Name { get; init; }
 
-    public required IReadOnlyList<ContenderDto> Places { get; init; }
+    public required IReadOnlyList<LockContenderDto> Places { get; init; }
 }
 
 /// <summary>A holder or a waiter, with the value that it wrote.</summary>
-internal sealed record ContenderDto(DisplayBytes Key, DisplayBytes Value, string Lease, long FencingToken, bool Holds, InstanceDto? Instance);
+internal sealed record LockContenderDto(
+    BytesPreviewDto Key, BytesPreviewDto Value, string Lease, long FencingToken, bool Holds, LeaseOwnerDto? Instance);
 
 /// <summary>A process of the application.</summary>
-internal sealed record InstanceDto(string Member, string Host, int Process);
+internal sealed record LeaseOwnerDto(string Member, string Host, int Process);
 
 /// <summary>The leases, and the locks, elections and semaphores that use them.</summary>
 internal sealed class LeasesResponse

@@ -6,7 +6,7 @@ namespace RaftKv.WebConsole.Responses;
 /// <param name="Replicas">The replicas that the members listed.</param>
 /// <param name="Unlisted">The number of further replicas.</param>
 /// <param name="MayRead">Whether the user may read states, warnings and faults.</param>
-internal sealed record ObjectsResponse(IReadOnlyList<ReplicaDto> Replicas, int Unlisted, bool MayRead);
+internal sealed record ObjectsResponse(IReadOnlyList<ObjectReplicaDto> Replicas, int Unlisted, bool MayRead);
 
 /// <summary>A replica, with the name of its member.</summary>
-internal sealed record ReplicaDto(string Member, ObjectFacts Facts);
+internal sealed record ObjectReplicaDto(string Member, ObjectFacts Facts);

@@ -18,7 +18,7 @@ internal sealed record QueueItemsResponse(IReadOnlyList<QueueItemDto> Items, str
 
 /// <summary>An item, with the beginning of its value.</summary>
 internal sealed record QueueItemDto(
-    string Id, DisplayBytes Value, int Attempts, string? Reason, string? Replica, DateTimeOffset? Since, DateTimeOffset? DueTime, bool IsHung);
+    string Id, BytesPreviewDto Value, int Attempts, string? Reason, string? Replica, DateTimeOffset? Since, DateTimeOffset? DueTime, bool IsHung);
 
 /// <summary>The dead letter to requeue or delete.</summary>
 internal sealed record DeadLetterParameters(string? Queue, string? Id);

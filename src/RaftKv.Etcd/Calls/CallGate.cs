@@ -20,8 +20,8 @@ namespace RaftKv.Etcd.Calls;
 /// failures to etcd's errors.
 /// </summary>
 internal sealed class CallGate(
-    KeyValueStore store, MemberAlarms alarms, AccessRules rules, EtcdMetrics metrics, IOptions<EtcdApiOptions> options, TimeProvider time,
-    MemberPublication publication, CallAudit audit, ILogger<CallGate> logger)
+    KeyValueStore store, EtcdAlarmAdapter alarms, RequestAuthorizer rules, EtcdMetrics metrics, IOptions<EtcdApiOptions> options, TimeProvider time,
+    MemberStartupService startup, CallAuditRecorder audit, ILogger<CallGate> logger)
 {
     /// <summary>The path prefix of the KV service.</summary>
     public const string KvServicePrefix = "/etcdserverpb.KV/";
@@ -32,8 +32,8 @@ internal sealed class CallGate(
     // The methods that etcd serves as reads. Without a leader they report a timeout, whereas a write reports that it never started.
     private static readonly string[] ReadMethods = ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.Cluster/MemberList"];
 
-    private readonly LogThrottle _slowCalls = new(time);
-    private readonly LogThrottle _slowRequests = new(time);
+    private readonly LogThrottle _slowCallLogThrottle = new(time);
+    private readonly LogThrottle _slowRequestLogThrottle = new(time);
 
     /// <summary>Runs a unary call.</summary>
     /// <exception cref="RpcException">The call failed.</exception>
@@ -42,13 +42,13 @@ internal sealed class CallGate(
         where TRequest : class
     {
         // This is the hot path, so it duplicates StreamAsync instead of calling it.
-        RequestAdmission.MarkReceived(context);
-        using CallRecorder recorder = metrics.Calls.Begin(context);
+        RequestMemoryLimiter.MarkReceived(context);
+        using CallMetricsRecorder recorder = metrics.Calls.BeginCall(context);
         AuditEntry? entry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
-            recorder.Received(request);
+            recorder.RecordReceived(request);
             long start = time.GetTimestamp();
             bool needsBarrier = ReadBarrierPolicy.IsNeeded(request, rules.IsAuthEnabled);
             if (needsBarrier)
@@ -59,19 +59,19 @@ internal sealed class CallGate(
             if (needsBarrier)
                 ReadBarrierPolicy.MarkPassed(context, request);
             // A client's writes never count as releases. Those extend the reserve, so any client could then exceed the quota without limit.
-            using ReserveScope? reserve = UsesReserve(context, request) ? new(ReserveUse.Step) : null;
+            using SpaceReserveScope? reserve = UsesReserve(context, request) ? new(SpaceReserveUse.CleanupStep) : null;
             if (reserve is null)
                 CheckQuota(request);
             TResponse response = await call(request, context).ConfigureAwait(false);
             LogIfSlow(context, time.GetElapsedTime(start));
-            recorder.Sent(response);
+            recorder.RecordSent(response);
             recorder.Code = StatusCode.OK;
             audit.RecordSuccess(entry, response);
             return response;
         }
         catch (Exception e)
         {
-            RpcException failure = await FailAsync(e, context, recorder).ConfigureAwait(false);
+            RpcException failure = await HandleFailureAsync(e, context, recorder).ConfigureAwait(false);
             audit.RecordFailure(entry, context, request, failure.Status);
             throw failure;
         }
@@ -85,7 +85,7 @@ internal sealed class CallGate(
         where TRequest : class =>
         StreamAsync(context, request, async recorder =>
         {
-            recorder.Received(request);
+            recorder.RecordReceived(request);
             object effectiveRequest = request;
             if (request is Wire.RangeRequest { Serializable: false } range)
             {
@@ -93,7 +93,7 @@ internal sealed class CallGate(
                 effectiveRequest = new Wire.RangeRequest(range) { Serializable = true };
             }
             await rules.CheckAsync(context, request).ConfigureAwait(false);
-            AuthorizedWriter<TResponse> writer = new(new CountedWriter<TResponse>(responses, recorder), rules, context, request);
+            AuthorizingStreamWriter<TResponse> writer = new(new CountingStreamWriter<TResponse>(responses, recorder), rules, context, request);
             await call((TRequest)effectiveRequest, writer, context).ConfigureAwait(false);
         });
 
@@ -104,15 +104,16 @@ internal sealed class CallGate(
         Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call) =>
         StreamAsync(
             context, request: null,
-            recorder => call(new CountedReader<TRequest>(requests, recorder), new CountedWriter<TResponse>(responses, recorder), context));
+            recorder =>
+                call(new CountingStreamReader<TRequest>(requests, recorder), new CountingStreamWriter<TResponse>(responses, recorder), context));
 
     /// <summary>Whether the client requires the member to have a leader (etcd's <c>hasleader</c> header).</summary>
-    public static bool NeedsLeader(ServerCallContext context) => context.Header("hasleader") == "true";
+    public static bool NeedsLeader(ServerCallContext context) => context.GetHeader("hasleader") == "true";
 
-    private async Task StreamAsync(ServerCallContext context, object? request, Func<CallRecorder, Task> call)
+    private async Task StreamAsync(ServerCallContext context, object? request, Func<CallMetricsRecorder, Task> call)
     {
-        RequestAdmission.MarkReceived(context);
-        using CallRecorder recorder = metrics.Calls.Begin(context);
+        RequestMemoryLimiter.MarkReceived(context);
+        using CallMetricsRecorder recorder = metrics.Calls.BeginCall(context);
         AuditEntry? entry = null;
         try
         {
@@ -124,7 +125,7 @@ internal sealed class CallGate(
         }
         catch (Exception e)
         {
-            RpcException failure = await FailAsync(e, context, recorder).ConfigureAwait(false);
+            RpcException failure = await HandleFailureAsync(e, context, recorder).ConfigureAwait(false);
             audit.RecordFailure(entry, context, request, failure.Status);
             throw failure;
         }
@@ -134,25 +135,25 @@ internal sealed class CallGate(
     {
         // At the deadline, the gRPC library sends this status before it cancels the call. Reject a request that arrives between those two steps.
         if (context.Status.StatusCode == StatusCode.DeadlineExceeded)
-            throw EtcdStatus.DeadlineExceeded.Error();
+            throw EtcdErrorStatus.DeadlineExceeded.ToException();
         if (NeedsLeader(context) && store.Leader is null)
-            throw EtcdStatus.NoLeader.Error();
-        return publication.BlocksCalls ? publication.Serving.WaitAsync(context.CancellationToken) : Task.CompletedTask;
+            throw EtcdErrorStatus.NoLeader.ToException();
+        return startup.BlocksCalls ? startup.ServingStarted.WaitAsync(context.CancellationToken) : Task.CompletedTask;
     }
 
-    private static bool UsesReserve(ServerCallContext context, object request) => context is WriteContext { UsesReserve: true }
-        || (request is Wire.LeaseGrantRequest && context.Header(SessionWrites.ReserveHeader) == "true");
+    private static bool UsesReserve(ServerCallContext context, object request) => context is SessionWriteCallContext { UsesReserve: true }
+        || (request is Wire.LeaseGrantRequest && context.GetHeader(SessionWriteLimits.UseReserveHeaderName) == "true");
 
     // An oversized request skips the quota check, so that it fails as too large and raises no alarm.
     private void CheckQuota(object request)
     {
         EtcdApiOptions api = options.Value;
-        if (api.EnforcesQuota && Quota.Cost(request) is > 0 and var cost && cost >= api.QuotaBytes - store.Status.StoreBytesUsed
+        if (api.EnforcesQuota && QuotaCostEstimator.Cost(request) is > 0 and var cost && cost >= api.QuotaBytes - store.Status.StoreBytesUsed
             && ((Google.Protobuf.IMessage)request).CalculateSize() <= api.RequestBytesMax)
             throw new RaftKvException("The request would exceed the quota.", WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
 
-    private async ValueTask<RpcException> FailAsync(Exception error, ServerCallContext context, CallRecorder recorder)
+    private async ValueTask<RpcException> HandleFailureAsync(Exception error, ServerCallContext context, CallMetricsRecorder recorder)
     {
         // Raise the NoSpace alarm only for the quota, because it blocks all members until it is disarmed. One member's full disk recovers
         // automatically.
@@ -167,15 +168,16 @@ internal sealed class CallGate(
     private void LogIfSlow(ServerCallContext context, TimeSpan elapsed)
     {
         string method = context.Method;
-        if (options.Value.SlowCallTime is { Ticks: > 0 } slow && elapsed >= slow && _slowCalls.Allows(out long calls))
-            ApiLog.SlowCall(logger, Milliseconds(elapsed), context.Peer, method, calls);
+        if (options.Value.SlowCallTime is { Ticks: > 0 } slowCallThreshold && elapsed >= slowCallThreshold
+            && _slowCallLogThrottle.ShouldLog(out long suppressedCalls))
+            ApiLog.SlowCall(logger, Milliseconds(elapsed), context.Peer, method, suppressedCalls);
         TimeSpan expected = options.Value.SlowRequestTime;
         if (elapsed < expected || expected <= TimeSpan.Zero || !method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
             return;
         metrics.Calls.SlowRequests.Add();
         string prefix = method == ReadMethods[0] ? "read-only range " : "";
-        if (_slowRequests.Allows(out long requests))
-            ApiLog.SlowRequest(logger, Milliseconds(elapsed), Milliseconds(expected), prefix, method[KvServicePrefix.Length..], requests);
+        if (_slowRequestLogThrottle.ShouldLog(out long suppressedRequests))
+            ApiLog.SlowRequest(logger, Milliseconds(elapsed), Milliseconds(expected), prefix, method[KvServicePrefix.Length..], suppressedRequests);
     }
 
     private static string Milliseconds(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMilliseconds:0.###}ms");
@@ -183,15 +185,15 @@ internal sealed class CallGate(
     private RpcException Translate(Exception error, ServerCallContext context)
     {
         if (error is OperationCanceledException && context.Deadline <= (time.GetUtcNow() + TimerSlack).UtcDateTime)
-            return EtcdStatus.DeadlineExceeded.Error();
+            return EtcdErrorStatus.DeadlineExceeded.ToException();
         if (error is RpcException { StatusCode: StatusCode.Unimplemented, Status.Detail.Length: 0 })
-            return EtcdStatus.Unimplemented(context.Method);
+            return EtcdErrorStatus.Unimplemented(context.Method);
         if (error is RaftKvException { Error: RaftKvError.Storage, Outcome: WriteOutcome.NotApplied }
             && store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.Corrupt))
-            return EtcdStatus.Corrupt.Error();
-        if (ErrorMap.Translate(error, ReadMethods.Contains(context.Method)) is { } status)
-            return status.Error();
+            return EtcdErrorStatus.Corrupt.ToException();
+        if (EtcdErrorMapper.Translate(error, ReadMethods.Contains(context.Method)) is { } status)
+            return status.ToException();
         ApiLog.CallFailed(logger, context.Method, error);
-        return new Status(StatusCode.Unknown, $"etcdserver: {error.Message}").Error();
+        return new Status(StatusCode.Unknown, $"etcdserver: {error.Message}").ToException();
     }
 }

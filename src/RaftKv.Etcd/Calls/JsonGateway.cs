@@ -13,16 +13,16 @@ using RaftKv.Etcd.Memory;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Serves the API as JSON over HTTP: the same services, reached by paths below <c>/v3/</c>.</summary>
-internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOptions<EtcdApiOptions> options, TimeProvider time)
+internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter admission, IOptions<EtcdApiOptions> options, TimeProvider time)
 {
-    private const int MessageSlack = 512 * 1024;
+    private const int MessageOverheadBytes = 512 * 1024;
 
     // Other HTTP methods that are accepted. etcd accepts only POST, but many examples use these. No other GET is allowed, because a link or an image
     // in a web page could send it.
     private static readonly (string Method, string Path)[] NonPostRoutes =
         [("PUT", "kv/put"), ("GET", "kv/range"), ("DELETE", "kv/delete"), ("DELETE", "kv/deleterange")];
 
-    private readonly Dictionary<string, Func<HttpContext, Task>> _calls = [];
+    private readonly Dictionary<string, Func<HttpContext, Task>> _handlers = [];
 
     /// <summary>Adds a unary call.</summary>
     /// <param name="method">The method's path in gRPC.</param>
@@ -42,7 +42,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
             // A large range writes its response directly, so there may be nothing left to write.
             if (http.Response.HasStarted)
                 return;
-            byte[] json = Encoding.UTF8.GetBytes(JsonMessages.Write(response));
+            byte[] json = Encoding.UTF8.GetBytes(GatewayJsonSerializer.Write(response));
             http.Response.ContentLength = json.Length;
             await http.Response.Body.WriteAsync(json, context.CancellationToken).ConfigureAwait(false);
         });
@@ -54,7 +54,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         where TResponse : class, IMessage<TResponse> =>
         Add(paths, method, async (http, context) =>
         {
-            JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax + MessageSlack);
+            JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax + MessageOverheadBytes);
             TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
             await gate.RunAsync(context, request, new JsonResponseWriter<TResponse>(http.Response), call).ConfigureAwait(false);
         });
@@ -66,7 +66,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         where TResponse : class, IMessage<TResponse> =>
         Add(paths, method, (http, context) =>
         {
-            JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax + MessageSlack);
+            JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax + MessageOverheadBytes);
             return gate.RunAsync(context, reader, new JsonResponseWriter<TResponse>(http.Response), call);
         });
 
@@ -79,10 +79,10 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         endpoints.Map("/v3beta/{**path}", serve);
     }
 
-    private void Add(string[] paths, string method, Func<HttpContext, GatewayContext, Task> serve)
+    private void Add(string[] paths, string method, Func<HttpContext, GatewayCallContext, Task> serve)
     {
         foreach (string path in paths)
-            _calls.Add(path, http => RunAsync(http, method, serve));
+            _handlers.Add(path, http => RunAsync(http, method, serve));
     }
 
     private Task ServeAsync(HttpContext http)
@@ -98,40 +98,40 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
         string path = (string?)http.Request.RouteValues["path"] ?? "";
-        if (!_calls.TryGetValue(path, out Func<HttpContext, Task>? serve))
-            return GatewayErrors.WriteAsync(http.Response, new Status(StatusCode.NotFound, "Not Found"));
+        if (!_handlers.TryGetValue(path, out Func<HttpContext, Task>? serve))
+            return GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.NotFound, "Not Found"));
         if (http.WebSockets.IsWebSocketRequest)
         {
             // Browsers do not apply CORS to WebSockets, so the server must check the origin.
             return http.Request.Headers.Origin.Count == 0 || headers.AccessControlAllowOrigin.Count > 0
-                ? GatewaySocket.ServeAsync(http, serve)
-                : GatewayErrors.WriteAsync(http.Response, new Status(StatusCode.PermissionDenied, "This origin is not allowed"));
+                ? GatewayWebSocketHandler.ServeAsync(http, serve)
+                : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.PermissionDenied, "This origin is not allowed"));
         }
         return HttpMethods.IsPost(http.Request.Method) || NonPostRoutes.Contains((http.Request.Method, path))
             ? serve(http)
-            : GatewayErrors.WriteAsync(http.Response, new Status(StatusCode.Unimplemented, "Method Not Allowed"));
+            : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.Unimplemented, "Method Not Allowed"));
     }
 
-    private async Task RunAsync(HttpContext http, string method, Func<HttpContext, GatewayContext, Task> serve)
+    private async Task RunAsync(HttpContext http, string method, Func<HttpContext, GatewayCallContext, Task> serve)
     {
-        TimeSpan? timeout = GatewayContext.Timeout(http.Request.Headers);
+        TimeSpan? timeout = GatewayCallContext.ParseTimeout(http.Request.Headers);
         DateTime deadline = (time.GetUtcNow() + timeout)?.UtcDateTime ?? DateTime.MaxValue;
-        using CancellationTokenSource expired = new(timeout ?? Timeout.InfiniteTimeSpan, time);
-        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, expired.Token);
+        using CancellationTokenSource timeoutSource = new(timeout ?? Timeout.InfiniteTimeSpan, time);
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, timeoutSource.Token);
         http.Response.ContentType = "application/json";
         http.Response.Headers["Grpc-Metadata-Content-Type"] = "application/grpc";
         http.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         try
         {
-            await serve(http, new GatewayContext(http, method, deadline, cancellation.Token)).ConfigureAwait(false);
+            await serve(http, new GatewayCallContext(http, method, deadline, cancellation.Token)).ConfigureAwait(false);
         }
         catch (RpcException e) when (!http.RequestAborted.IsCancellationRequested)
         {
-            await GatewayErrors.WriteAsync(http.Response, e.Status).ConfigureAwait(false);
+            await GatewayErrorWriter.WriteAsync(http.Response, e.Status).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested && !http.RequestAborted.IsCancellationRequested)
         {
-            await GatewayErrors.WriteAsync(http.Response, EtcdStatus.DeadlineExceeded).ConfigureAwait(false);
+            await GatewayErrorWriter.WriteAsync(http.Response, EtcdErrorStatus.DeadlineExceeded).ConfigureAwait(false);
         }
         catch (Exception e) when (http.RequestAborted.IsCancellationRequested && e is RpcException or OperationCanceledException or IOException)
         {

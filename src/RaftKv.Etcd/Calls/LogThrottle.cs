@@ -14,7 +14,7 @@ internal sealed class LogThrottle(TimeProvider time)
 
     /// <summary>Whether the message may be logged now.</summary>
     /// <param name="suppressed">The number of messages suppressed since the last logged one.</param>
-    public bool Allows(out long suppressed)
+    public bool ShouldLog(out long suppressed)
     {
         lock (_lock)
         {

@@ -38,7 +38,7 @@ internal static class ReadBarrierPolicy
     }
 
     /// <summary>Whether a read-only transaction may use local state without a read barrier.</summary>
-    public static bool NeedsNoLeader(ServerCallContext context, TxnRequest request) =>
+    public static bool CanReadLocally(ServerCallContext context, TxnRequest request) =>
         IsSerializable(request) || context.UserState.ContainsKey(BarrierPassedKey);
 
     // True if all operations are serializable ranges. Unlike in etcd, a transaction with only comparisons is linearizable.

@@ -17,7 +17,7 @@ internal readonly struct GrpcDeadline : IDisposable
     private readonly HttpContext _http;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource? _source;
-    private readonly CancellationTokenRegistration _aborted;
+    private readonly CancellationTokenRegistration _abortRegistration;
     private readonly TimeSpan _timeout;
     private readonly long _start;
 
@@ -25,11 +25,11 @@ internal readonly struct GrpcDeadline : IDisposable
     {
         (_http, _time) = (http, time);
         // The gRPC library treats a timeout of zero as no timeout.
-        if (GatewayContext.Timeout(http.Request.Headers) is not { Ticks: > 0 } timeout)
+        if (GatewayCallContext.ParseTimeout(http.Request.Headers) is not { Ticks: > 0 } timeout)
             return;
         (_timeout, _start) = (timeout, time.GetTimestamp());
         _source = new CancellationTokenSource(timeout, time);
-        _aborted = http.RequestAborted.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
+        _abortRegistration = http.RequestAborted.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
     }
 
     /// <summary>The remaining time; null if the call has no deadline.</summary>
@@ -77,7 +77,7 @@ internal readonly struct GrpcDeadline : IDisposable
 
     public void Dispose()
     {
-        _aborted.Dispose();
+        _abortRegistration.Dispose();
         _source?.Dispose();
     }
 

@@ -8,11 +8,11 @@ internal static class JsonFraming
 {
     /// <summary>Returns the first complete value, or null if the buffer has none.</summary>
     /// <exception cref="Grpc.Core.RpcException">The buffer is not valid JSON.</exception>
-    public static ReadOnlySequence<byte>? First(ReadOnlySequence<byte> buffer, bool isLast)
+    public static ReadOnlySequence<byte>? FindFirstValue(ReadOnlySequence<byte> buffer, bool isFinalBlock)
     {
         try
         {
-            Utf8JsonReader reader = new(buffer, isLast, new JsonReaderState(new JsonReaderOptions { AllowMultipleValues = true }));
+            Utf8JsonReader reader = new(buffer, isFinalBlock, new JsonReaderState(new JsonReaderOptions { AllowMultipleValues = true }));
             if (!reader.Read())
                 return null;
             long start = reader.TokenStartIndex;
@@ -20,7 +20,7 @@ internal static class JsonFraming
         }
         catch (JsonException e)
         {
-            throw JsonMessages.Malformed(e.Message);
+            throw GatewayJsonSerializer.MalformedError(e.Message);
         }
     }
 }

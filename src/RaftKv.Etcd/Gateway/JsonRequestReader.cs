@@ -20,18 +20,18 @@ internal sealed class JsonRequestReader<T>(PipeReader body, int bytesMax) : IAsy
         {
             ReadResult read = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> buffer = read.Buffer;
-            if (JsonFraming.First(buffer, read.IsCompleted) is { } value)
+            if (JsonFraming.FindFirstValue(buffer, read.IsCompleted) is { } value)
             {
                 byte[] json = value.ToArray();
                 body.AdvanceTo(value.End);
-                Current = JsonMessages.Read<T>(json);
+                Current = GatewayJsonSerializer.Read<T>(json);
                 return true;
             }
             body.AdvanceTo(buffer.Start, buffer.End);
             if (read.IsCompleted)
                 return false;
             if (buffer.Length > bytesMax)
-                throw EtcdStatus.MessageTooLarge(buffer.Length, bytesMax);
+                throw EtcdErrorStatus.MessageTooLarge(buffer.Length, bytesMax);
         }
     }
 }

@@ -14,26 +14,26 @@ namespace RaftKv.Etcd.Http;
 
 /// <summary>Serves <c>/version</c>, <c>/health</c>, <c>/livez</c> and <c>/readyz</c>.</summary>
 internal sealed class HealthEndpoints(
-    KeyValueStore store, MemberRegistry members, MemberAlarms alarms, EtcdMetrics metrics, IOptions<EtcdApiOptions> options)
+    KeyValueStore store, MemberRegistry members, EtcdAlarmAdapter alarms, EtcdMetrics metrics, IOptions<EtcdApiOptions> options)
 {
-    private const string Serializable = "serializable_read";
-    private const string Linearizable = "linearizable_read";
-    private const string Corruption = "data_corruption";
-    private const string NonLearner = "non_learner";
+    private const string SerializableReadCheck = "serializable_read";
+    private const string LinearizableReadCheck = "linearizable_read";
+    private const string CorruptionCheck = "data_corruption";
+    private const string NonLearnerCheck = "non_learner";
 
     private static readonly KeyRange ProbeKey = KeyRange.Single(new byte[1]);
-    private static readonly string[] LivenessChecks = [Serializable];
-    private static readonly string[] ReadinessChecks = [Corruption, Serializable, Linearizable, NonLearner];
+    private static readonly string[] LivenessChecks = [SerializableReadCheck];
+    private static readonly string[] ReadinessChecks = [CorruptionCheck, SerializableReadCheck, LinearizableReadCheck, NonLearnerCheck];
 
     public void Map(IEndpointRouteBuilder endpoints)
     {
-        endpoints.Map("/version", context => Get(context, VersionAsync));
-        endpoints.Map("/health", context => Get(context, HealthAsync));
-        endpoints.Map("/livez/{check?}", context => Get(context, http => CheckAsync(http, LivenessChecks)));
-        endpoints.Map("/readyz/{check?}", context => Get(context, http => CheckAsync(http, ReadinessChecks)));
+        endpoints.Map("/version", context => ServeGetOnly(context, VersionAsync));
+        endpoints.Map("/health", context => ServeGetOnly(context, HealthAsync));
+        endpoints.Map("/livez/{check?}", context => ServeGetOnly(context, http => CheckAsync(http, LivenessChecks)));
+        endpoints.Map("/readyz/{check?}", context => ServeGetOnly(context, http => CheckAsync(http, ReadinessChecks)));
     }
 
-    private static Task Get(HttpContext context, Func<HttpContext, Task> handler)
+    private static Task ServeGetOnly(HttpContext context, Func<HttpContext, Task> handler)
     {
         if (HttpMethods.IsGet(context.Request.Method))
             return handler(context);
@@ -94,10 +94,10 @@ internal sealed class HealthEndpoints(
 
     private async ValueTask<string?> RunCheckAsync(string check, CancellationToken cancellationToken) => check switch
     {
-        Serializable => await TryReadAsync(isSerializable: true, cancellationToken).ConfigureAwait(false),
-        Linearizable => await TryReadAsync(isSerializable: false, cancellationToken).ConfigureAwait(false),
-        Corruption when alarms.Current.Any(alarm => alarm.Alarm == AlarmType.Corrupt) => "alarm activated: CORRUPT",
-        Corruption => store.Status.IsRebuilding ? "the store differs from the majority's and is being rebuilt" : null,
+        SerializableReadCheck => await TryReadAsync(isSerializable: true, cancellationToken).ConfigureAwait(false),
+        LinearizableReadCheck => await TryReadAsync(isSerializable: false, cancellationToken).ConfigureAwait(false),
+        CorruptionCheck when alarms.Current.Any(alarm => alarm.Alarm == AlarmType.Corrupt) => "alarm activated: CORRUPT",
+        CorruptionCheck => store.Status.IsRebuilding ? "the store differs from the majority's and is being rebuilt" : null,
         _ => members.IsLearner ? "the member is a learner" : store.Leader is null ? null : store.Status.NotReadyReason,
     };
 
@@ -109,7 +109,7 @@ internal sealed class HealthEndpoints(
             await store.CountAsync(ProbeKey, new ReadOptions { Serializable = isSerializable }, cancellationToken).ConfigureAwait(false);
             return null;
         }
-        catch (Exception e) when (ErrorMap.Translate(e, isRead: true) is { } status)
+        catch (Exception e) when (EtcdErrorMapper.Translate(e, isRead: true) is { } status)
         {
             return status.Detail;
         }

@@ -11,32 +11,32 @@ namespace RaftKv.Etcd.Listening;
 /// <remarks>
 /// Kestrel has one set of limits for all endpoints, and a request can override only some of them. So if the application has endpoints of its own, the
 /// HTTP handler of each API port gets a private copy of the server's options. This needs reflection. If the reflection fails, the application's
-/// limits apply everywhere. Only <c>ListenEtcd</c> does this; a dedicated API server just calls <see cref="Lift"/>.
+/// limits apply everywhere. Only <c>ListenEtcd</c> does this; a dedicated API server just calls <see cref="RelaxLimits"/>.
 /// </remarks>
-internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> logger)
+internal sealed class ApiLimits(RequestMemoryLimiter? admission, ILogger<ApiLimits> logger)
 {
-    private const BindingFlags Instance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+    private const BindingFlags InstanceMemberFlags = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
-    private static readonly TimeSpan IdleTime = TimeSpan.FromHours(2);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromHours(2);
 
-    private LimitValues? _initialLimits;
+    private KestrelLimitsSnapshot? _initialLimits;
     private bool _isApiOnlyServer;
 
     /// <summary>Records the limits that apply when the first API port is added.</summary>
-    public void CaptureInitial(KestrelServerLimits limits) => _initialLimits ??= LimitValues.Of(limits);
+    public void CaptureInitial(KestrelServerLimits limits) => _initialLimits ??= KestrelLimitsSnapshot.Of(limits);
 
     /// <summary>
     /// Lifts the server-wide limits, for a server that has only API ports. A limit that was changed after the first port was added is kept.
     /// </summary>
-    public void LiftForServer(KestrelServerLimits limits)
+    public void RelaxServerLimits(KestrelServerLimits limits)
     {
-        (LimitValues before, LimitValues current) = (_initialLimits!, LimitValues.Of(limits));
+        (KestrelLimitsSnapshot before, KestrelLimitsSnapshot current) = (_initialLimits!, KestrelLimitsSnapshot.Of(limits));
         _isApiOnlyServer = true;
-        Lift(limits, admission);
-        if (current.Streams != before.Streams)
-            limits.Http2.MaxStreamsPerConnection = current.Streams;
-        if (current.Idle != before.Idle)
-            limits.KeepAliveTimeout = current.Idle;
+        RelaxLimits(limits, admission);
+        if (current.StreamsMax != before.StreamsMax)
+            limits.Http2.MaxStreamsPerConnection = current.StreamsMax;
+        if (current.KeepAliveTimeout != before.KeepAliveTimeout)
+            limits.KeepAliveTimeout = current.KeepAliveTimeout;
         if (current.BodyBytes != before.BodyBytes)
             limits.MaxRequestBodySize = current.BodyBytes;
         if (current.BodyRate != before.BodyRate)
@@ -46,7 +46,7 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
     }
 
     /// <summary>The last connection middleware of an API port. Kestrel calls it once, when it binds the port.</summary>
-    public ConnectionDelegate LiftForPort(ConnectionDelegate http)
+    public ConnectionDelegate RelaxPortLimits(ConnectionDelegate http)
     {
         if (_isApiOnlyServer)
             return http;
@@ -55,14 +55,14 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
         if (CloneField(limits, nameof(Http2Limits)) is null)
             ApiLog.LimitsKept(logger);
         else
-            Lift((KestrelServerLimits)limits!, admission);
+            RelaxLimits((KestrelServerLimits)limits!, admission);
         return http;
     }
 
-    public static void Lift(KestrelServerLimits limits, RequestAdmission? admission)
+    public static void RelaxLimits(KestrelServerLimits limits, RequestMemoryLimiter? admission)
     {
         limits.Http2.MaxStreamsPerConnection = int.MaxValue;
-        limits.KeepAliveTimeout = IdleTime;
+        limits.KeepAliveTimeout = IdleTimeout;
         limits.MaxRequestBodySize = null;
         limits.MinRequestBodyDataRate = null;
         limits.MinResponseDataRate = null;
@@ -73,17 +73,18 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "A field that was trimmed is reported in the log.")]
     private static object? CloneField(object? owner, string type)
     {
-        FieldInfo? field = owner?.GetType().GetFields(Instance).FirstOrDefault(field => field.FieldType.Name == type);
+        FieldInfo? field = owner?.GetType().GetFields(InstanceMemberFlags).FirstOrDefault(field => field.FieldType.Name == type);
         if (field?.GetValue(owner) is not { } shared)
             return null;
-        object copy = typeof(object).GetMethod(nameof(MemberwiseClone), Instance)!.Invoke(shared, null)!;
+        object copy = typeof(object).GetMethod(nameof(MemberwiseClone), InstanceMemberFlags)!.Invoke(shared, null)!;
         field.SetValue(owner, copy);
         return copy;
     }
 
-    private sealed record LimitValues(int Streams, TimeSpan Idle, long? BodyBytes, MinDataRate? BodyRate, MinDataRate? ResponseRate)
+    private sealed record KestrelLimitsSnapshot(
+        int StreamsMax, TimeSpan KeepAliveTimeout, long? BodyBytes, MinDataRate? BodyRate, MinDataRate? ResponseRate)
     {
-        public static LimitValues Of(KestrelServerLimits limits) => new(
+        public static KestrelLimitsSnapshot Of(KestrelServerLimits limits) => new(
             limits.Http2.MaxStreamsPerConnection, limits.KeepAliveTimeout, limits.MaxRequestBodySize, limits.MinRequestBodyDataRate,
             limits.MinResponseDataRate);
     }

@@ -29,16 +29,16 @@ internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRoute
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
-            ApiPorts ports = ApiPorts.ForDedicatedServer(kestrel, services);
+            ApiPortBinder ports = ApiPortBinder.ForDedicatedServer(kestrel, services);
             foreach (ApiAddress address in services.GetServices<ApiAddress>())
                 ports.Listen(address.EndPoint, address.Tls);
         });
         builder.Services.AddSingleton(services.GetRequiredService<ILoggerFactory>())
-            .AddSingleton<IConnectionListenerFactory>(services.GetRequiredService<SharedPortFactory>())
+            .AddSingleton<IConnectionListenerFactory>(services.GetRequiredService<SharedPortListenerFactory>())
             .AddSingleton<IHttpContextFactory>(new DefaultHttpContextFactory(services))
             .AddSingleton<IHostLifetime, NoOpLifetime>();
         _server = builder.Build();
-        _server.Run(Pipeline());
+        _server.Run(BuildPipeline());
         return _server.StartAsync(cancellationToken);
     }
 
@@ -47,7 +47,7 @@ internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRoute
     public void Dispose() => ((IDisposable?)_server)?.Dispose();
 
     // Adds the middleware that WebApplication adds automatically. Without it, a fallback policy would seem to protect the API, but would not.
-    private RequestDelegate Pipeline()
+    private RequestDelegate BuildPipeline()
     {
         IServiceProviderIsService registered = services.GetRequiredService<IServiceProviderIsService>();
         IApplicationBuilder api = new ApplicationBuilder(services).UseRouting();

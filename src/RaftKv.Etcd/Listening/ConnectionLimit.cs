@@ -16,8 +16,8 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<ConnectionContext, (object Port, LinkedListNode<ConnectionContext> Unreachable)> _open = [];
-    private readonly Dictionary<object, int> _counts = [];
+    private readonly Dictionary<ConnectionContext, (object Port, LinkedListNode<ConnectionContext> IdleNode)> _openConnections = [];
+    private readonly Dictionary<object, int> _countByPort = [];
     private readonly LinkedList<ConnectionContext> _idle = [];
     private long? _warnedAt;
 
@@ -28,11 +28,11 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
         ConnectionContext? evicted = null;
         lock (_lock)
         {
-            _open.Add(connection, (port, _idle.AddLast(connection)));
-            int portCount = _counts[port] = _counts.GetValueOrDefault(port) + 1;
-            if (_open.Count > options.Value.ConnectionsMax && portCount > GuaranteedPerPort)
+            _openConnections.Add(connection, (port, _idle.AddLast(connection)));
+            int portCount = _countByPort[port] = _countByPort.GetValueOrDefault(port) + 1;
+            if (_openConnections.Count > options.Value.ConnectionsMax && portCount > GuaranteedPerPort)
                 Remove(evicted = _idle.First!.Value);
-            if (evicted is not null && (_warnedAt is not { } last || time.GetElapsedTime(last) > WarningInterval))
+            if (evicted is not null && (_warnedAt is not { } lastWarnedAt || time.GetElapsedTime(lastWarnedAt) > WarningInterval))
             {
                 _warnedAt = time.GetTimestamp();
                 ApiLog.ConnectionsLimited(logger, options.Value.ConnectionsMax);
@@ -51,18 +51,18 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
     {
         lock (_lock)
         {
-            if (_open.TryGetValue(connection, out (object Port, LinkedListNode<ConnectionContext> Unreachable) entry)
-                && entry.Unreachable.List is not null)
-                _idle.Remove(entry.Unreachable);
+            if (_openConnections.TryGetValue(connection, out (object Port, LinkedListNode<ConnectionContext> IdleNode) entry)
+                && entry.IdleNode.List is not null)
+                _idle.Remove(entry.IdleNode);
         }
     }
 
     private void Remove(ConnectionContext connection)
     {
-        if (!_open.Remove(connection, out (object Port, LinkedListNode<ConnectionContext> Unreachable) entry))
+        if (!_openConnections.Remove(connection, out (object Port, LinkedListNode<ConnectionContext> IdleNode) entry))
             return;
-        _counts[entry.Port]--;
-        if (entry.Unreachable.List is not null)
-            _idle.Remove(entry.Unreachable);
+        _countByPort[entry.Port]--;
+        if (entry.IdleNode.List is not null)
+            _idle.Remove(entry.IdleNode);
     }
 }

@@ -5,12 +5,12 @@ using Microsoft.AspNetCore.Connections;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>Gives Kestrel the connections of one protocol on a shared port.</summary>
-internal sealed class ProtocolListener(SharedPort port) : IConnectionListener
+internal sealed class ProtocolListener(SharedPortListener port) : IConnectionListener
 {
-    private const int WaitingMax = 512;
+    private const int PendingConnectionsMax = 512;
 
-    // When the queue is full, SharedPort waits before it adds more connections. Kestrel drains the queue as fast as it can.
-    private readonly Channel<ConnectionContext> _pending = Channel.CreateBounded<ConnectionContext>(WaitingMax);
+    // When the queue is full, SharedPortListener waits before it adds more connections. Kestrel drains the queue as fast as it can.
+    private readonly Channel<ConnectionContext> _pending = Channel.CreateBounded<ConnectionContext>(PendingConnectionsMax);
 
     public EndPoint EndPoint => port.Address;
 

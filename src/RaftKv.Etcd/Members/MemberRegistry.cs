@@ -21,7 +21,7 @@ internal sealed class MemberRegistry
     private readonly CachedRecord<MemberList> _record;
     private readonly MemberList _initialMembers;
     private readonly NodeId _self;
-    private Identity? _cachedIdentity;
+    private CachedLocalIds? _cachedIdentity;
 
     public MemberRegistry(KeyValueStore store, IOptions<EtcdApiOptions> options)
     {
@@ -39,14 +39,14 @@ internal sealed class MemberRegistry
     public ulong LocalId => LocalIdentity.Member;
 
     // Every response needs the cluster and member IDs, so they are cached until the record changes.
-    private Identity LocalIdentity
+    private CachedLocalIds LocalIdentity
     {
         get
         {
             MemberList list = CurrentList;
-            Identity? local = Volatile.Read(ref _cachedIdentity);
+            CachedLocalIds? local = Volatile.Read(ref _cachedIdentity);
             if (local?.Source != list)
-                Volatile.Write(ref _cachedIdentity, local = new Identity(list, list.ClusterID, IdOf(_self)));
+                Volatile.Write(ref _cachedIdentity, local = new CachedLocalIds(list, list.ClusterID, IdOf(_self)));
             return local;
         }
     }
@@ -63,7 +63,7 @@ internal sealed class MemberRegistry
             .Select(member => new EtcdMember { Id = member.ID, PeerUrls = [.. member.PeerURLs] })];
     }
 
-    private MemberList CurrentList => _record.Current ?? _initialMembers;
+    private MemberList CurrentList => _record.ValueOrNull ?? _initialMembers;
 
     /// <summary>Returns a member's etcd ID.</summary>
     public ulong IdOf(NodeId node) => CurrentList.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.ID ?? (ulong)node.Value;
@@ -82,11 +82,11 @@ internal sealed class MemberRegistry
     public Task PublishAsync(CancellationToken cancellationToken) => ChangeAsync(
         list =>
         {
-            Member? local = list.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == _self);
-            if (local is null)
+            Member? localMember = list.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == _self);
+            if (localMember is null)
                 list.Members.Add(ApplyLocalAttributes(new Member { ID = (ulong)_self.Value }));
             else
-                ApplyLocalAttributes(local);
+                ApplyLocalAttributes(localMember);
         },
         cancellationToken);
 
@@ -104,7 +104,7 @@ internal sealed class MemberRegistry
         cancellationToken);
 
     /// <summary>Records a member's new peer URLs.</summary>
-    public Task MoveAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellationToken) => ChangeAsync(
+    public Task UpdatePeerUrlsAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellationToken) => ChangeAsync(
         list =>
         {
             if (list.Members.FirstOrDefault(member => member.ID == id) is not { } moved)
@@ -145,12 +145,12 @@ internal sealed class MemberRegistry
         return EtcdIds.Node(member.Id) == _self ? ApplyLocalAttributes(initial) : initial;
     }
 
-    private Member ApplyLocalAttributes(Member local)
+    private Member ApplyLocalAttributes(Member localMember)
     {
-        local.Name = _options.Name;
-        local.ClientURLs.Clear();
-        local.ClientURLs.AddRange(_options.ClientUrls);
-        return local;
+        localMember.Name = _options.Name;
+        localMember.ClientURLs.Clear();
+        localMember.ClientURLs.AddRange(_options.ClientUrls);
+        return localMember;
     }
 
     private static Member Describe(ClusterMember member, MemberList list)
@@ -161,5 +161,5 @@ internal sealed class MemberRegistry
         return described;
     }
 
-    private sealed record Identity(MemberList Source, ulong Cluster, ulong Member);
+    private sealed record CachedLocalIds(MemberList Source, ulong Cluster, ulong Member);
 }

@@ -1,13 +1,13 @@
 namespace RaftKv.Etcd.Memory;
 
-/// <summary>Memory that one call holds in a <see cref="MemoryPool"/>. Disposing of the reservation releases it.</summary>
-internal sealed class MemoryReservation(MemoryPool pool, long bytes) : IDisposable
+/// <summary>Memory that one call holds in a <see cref="MemoryReservationPool"/>. Disposing of the reservation releases it.</summary>
+internal sealed class MemoryReservation(MemoryReservationPool pool, long bytes) : IDisposable
 {
-    /// <summary>The reserved size. The pool's lock guards this property and <see cref="Stall"/>.</summary>
+    /// <summary>The reserved size. The pool's lock guards this property and <see cref="ClientWait"/>.</summary>
     public long Bytes { get; set; } = bytes;
 
     /// <summary>When the call began to wait for its client, and how to abort the call. Null while the server is working.</summary>
-    public (long Since, Action Abort)? Stall { get; set; }
+    public (long Since, Action Abort)? ClientWait { get; set; }
 
     /// <summary>Marks the call as waiting for its client. The pool aborts it if it blocks other calls for too long.</summary>
     public void BeginClientWait(Action abort) => pool.SetStallHandler(this, abort);

@@ -10,17 +10,18 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Auth service, which manages users, roles and permissions.</summary>
-internal sealed class AuthService(AuthStore auth, SignIn signIn, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options) : Auth.AuthBase
+internal sealed class AuthService(AuthStore auth, PasswordAuthenticator signIn, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options)
+    : Auth.AuthBase
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)
     {
-        await auth.ChangeAsync(AuthChanges.Enable, context.CancellationToken).ConfigureAwait(false);
+        await auth.ChangeAsync(AuthDataEditor.Enable, context.CancellationToken).ConfigureAwait(false);
         return new AuthEnableResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context)
     {
-        await auth.ChangeAsync(AuthChanges.Disable, context.CancellationToken).ConfigureAwait(false);
+        await auth.ChangeAsync(AuthDataEditor.Disable, context.CancellationToken).ConfigureAwait(false);
         return new AuthDisableResponse { Header = headers.Current() };
     }
 
@@ -34,106 +35,109 @@ internal sealed class AuthService(AuthStore auth, SignIn signIn, ResponseHeaderF
 
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
     {
-        string token = await signIn.IssueAsync(request.Name, request.Password, context.CancellationToken).ConfigureAwait(false);
+        string token = await signIn.IssueTokenAsync(request.Name, request.Password, context.CancellationToken).ConfigureAwait(false);
         return new AuthenticateResponse { Header = headers.Current(), Token = token };
     }
 
     public override async Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, ServerCallContext context)
     {
         if (request.Name.Length == 0)
-            throw EtcdStatus.UserEmpty.Error();
+            throw EtcdErrorStatus.UserEmpty.ToException();
         bool hasPassword = request.Options?.NoPassword != true;
-        ByteString? password = hasPassword ? await HashAsync(request.Password, request.HashedPassword).ConfigureAwait(false) : null;
-        await AlterAsync(data => AuthChanges.AddUser(data, request.Name, password), context).ConfigureAwait(false);
+        ByteString? password = hasPassword ? await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false) : null;
+        await ChangeAuthDataAsync(data => AuthDataEditor.AddUser(data, request.Name, password), context).ConfigureAwait(false);
         return new AuthUserAddResponse { Header = headers.Current() };
     }
 
     public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context)
     {
-        User user = AuthStore.FindUser(auth.Current, request.Name) ?? throw EtcdStatus.UserNotFound.Error();
+        User user = AuthStore.FindUser(auth.Current, request.Name) ?? throw EtcdErrorStatus.UserNotFound.ToException();
         return Task.FromResult(new AuthUserGetResponse { Header = headers.Current(), Roles = { user.Roles } });
     }
 
     public override Task<AuthUserListResponse> UserList(AuthUserListRequest request, ServerCallContext context) =>
-        Task.FromResult(new AuthUserListResponse { Header = headers.Current(), Users = { Names(auth.Current.Users.Select(user => user.Name)) } });
+        Task.FromResult(
+            new AuthUserListResponse { Header = headers.Current(), Users = { SortedNames(auth.Current.Users.Select(user => user.Name)) } });
 
     public override async Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context)
     {
-        await AlterAsync(data => AuthChanges.DeleteUser(data, request.Name), context).ConfigureAwait(false);
+        await ChangeAuthDataAsync(data => AuthDataEditor.DeleteUser(data, request.Name), context).ConfigureAwait(false);
         return new AuthUserDeleteResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthUserChangePasswordResponse> UserChangePassword(
         AuthUserChangePasswordRequest request, ServerCallContext context)
     {
-        ByteString password = await HashAsync(request.Password, request.HashedPassword).ConfigureAwait(false);
-        await AlterAsync(data => AuthChanges.ChangePassword(data, request.Name, password), context).ConfigureAwait(false);
+        ByteString password = await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false);
+        await ChangeAuthDataAsync(data => AuthDataEditor.ChangePassword(data, request.Name, password), context).ConfigureAwait(false);
         return new AuthUserChangePasswordResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthUserGrantRoleResponse> UserGrantRole(AuthUserGrantRoleRequest request, ServerCallContext context)
     {
-        await AlterAsync(data => AuthChanges.GrantRole(data, request.User, request.Role), context).ConfigureAwait(false);
+        await ChangeAuthDataAsync(data => AuthDataEditor.GrantRole(data, request.User, request.Role), context).ConfigureAwait(false);
         return new AuthUserGrantRoleResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthUserRevokeRoleResponse> UserRevokeRole(AuthUserRevokeRoleRequest request, ServerCallContext context)
     {
-        await AlterAsync(data => AuthChanges.RevokeRole(data, request.Name, request.Role), context).ConfigureAwait(false);
+        await ChangeAuthDataAsync(data => AuthDataEditor.RevokeRole(data, request.Name, request.Role), context).ConfigureAwait(false);
         return new AuthUserRevokeRoleResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, ServerCallContext context)
     {
         if (request.Name.Length == 0)
-            throw EtcdStatus.RoleEmpty.Error();
-        await AlterAsync(data => AuthChanges.AddRole(data, request.Name), context).ConfigureAwait(false);
+            throw EtcdErrorStatus.RoleEmpty.ToException();
+        await ChangeAuthDataAsync(data => AuthDataEditor.AddRole(data, request.Name), context).ConfigureAwait(false);
         return new AuthRoleAddResponse { Header = headers.Current() };
     }
 
     public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
-        Role role = AuthStore.FindRole(auth.Current, request.Role) ?? throw EtcdStatus.RoleNotFound.Error();
+        Role role = AuthStore.FindRole(auth.Current, request.Role) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
         return Task.FromResult(new AuthRoleGetResponse { Header = headers.Current(), Perm = { role.KeyPermission } });
     }
 
     public override Task<AuthRoleListResponse> RoleList(AuthRoleListRequest request, ServerCallContext context) =>
-        Task.FromResult(new AuthRoleListResponse { Header = headers.Current(), Roles = { Names(auth.Current.Roles.Select(role => role.Name)) } });
+        Task.FromResult(
+            new AuthRoleListResponse { Header = headers.Current(), Roles = { SortedNames(auth.Current.Roles.Select(role => role.Name)) } });
 
     public override async Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context)
     {
-        await AlterAsync(data => AuthChanges.DeleteRole(data, request.Role), context).ConfigureAwait(false);
+        await ChangeAuthDataAsync(data => AuthDataEditor.DeleteRole(data, request.Role), context).ConfigureAwait(false);
         return new AuthRoleDeleteResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(
         AuthRoleGrantPermissionRequest request, ServerCallContext context)
     {
-        Permission granted = request.Perm ?? throw EtcdStatus.PermissionMissing.Error();
-        if (!Permissions.IsValidRange(granted.Key, granted.RangeEnd))
-            throw EtcdStatus.InvalidAuthManagement.Error();
-        await AlterAsync(data => AuthChanges.GrantPermission(data, request.Name, granted), context).ConfigureAwait(false);
+        Permission granted = request.Perm ?? throw EtcdErrorStatus.PermissionMissing.ToException();
+        if (!KeyPermissionChecker.IsValidRange(granted.Key, granted.RangeEnd))
+            throw EtcdErrorStatus.InvalidAuthManagement.ToException();
+        await ChangeAuthDataAsync(data => AuthDataEditor.GrantPermission(data, request.Name, granted), context).ConfigureAwait(false);
         return new AuthRoleGrantPermissionResponse { Header = headers.Current() };
     }
 
     public override async Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(
         AuthRoleRevokePermissionRequest request, ServerCallContext context)
     {
-        await AlterAsync(data => AuthChanges.RevokePermission(data, request.Role, request.Key, request.RangeEnd), context).ConfigureAwait(false);
+        await ChangeAuthDataAsync(
+            data => AuthDataEditor.RevokePermission(data, request.Role, request.Key, request.RangeEnd), context).ConfigureAwait(false);
         return new AuthRoleRevokePermissionResponse { Header = headers.Current() };
     }
 
-    private Task AlterAsync(Action<AuthData> change, ServerCallContext context) =>
-        auth.ChangeAsync(data => AuthChanges.Alter(data, change), context.CancellationToken);
+    private Task ChangeAuthDataAsync(Action<AuthData> change, ServerCallContext context) =>
+        auth.ChangeAsync(data => AuthDataEditor.ApplyAndBumpRevision(data, change), context.CancellationToken);
 
-    private async Task<ByteString> HashAsync(string password, string hashed)
+    private async Task<ByteString> HashPasswordAsync(string password, string hashed)
     {
         if (hashed.Length > 0)
-            return AuthChanges.DecodeHash(hashed);
+            return AuthDataEditor.DecodeHash(hashed);
         int cost = options.Value.PasswordCost;
         return ByteString.CopyFromUtf8(await Task.Run(() => BCrypt.Net.BCrypt.HashPassword(password, cost)).ConfigureAwait(false));
     }
 
-    private static IEnumerable<string> Names(IEnumerable<ByteString> names) =>
+    private static IEnumerable<string> SortedNames(IEnumerable<ByteString> names) =>
         names.Select(name => name.ToStringUtf8()).Order(StringComparer.Ordinal);
 }

@@ -29,14 +29,14 @@ internal sealed class ClusterService(
     public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
     {
         CancellationToken token = context.CancellationToken;
-        EndPoint address = Address(request.PeerURLs);
+        EndPoint address = ParsePeerAddress(request.PeerURLs);
         IReadOnlyList<Member> existing = members.List();
-        RequireUnused(request.PeerURLs, existing);
+        RequireUnusedPeerUrls(request.PeerURLs, existing);
         if (request.IsLearner && existing.Count(member => member.IsLearner) >= options.Value.LearnersMax)
-            throw EtcdStatus.TooManyLearners.Error();
+            throw EtcdErrorStatus.TooManyLearners.ToException();
         ulong id = EtcdIds.Member(request.PeerURLs, "", time.GetUtcNow());
         if (existing.Any(member => member.ID == id))
-            throw EtcdStatus.MemberExists.Error();
+            throw EtcdErrorStatus.MemberExists.ToException();
         Member added = new() { ID = id, PeerURLs = { request.PeerURLs }, IsLearner = request.IsLearner };
         await members.AddAsync(new Member { ID = id, PeerURLs = { request.PeerURLs } }, token).ConfigureAwait(false);
         NodeId node = EtcdIds.Node(id);
@@ -64,7 +64,7 @@ internal sealed class ClusterService(
 
     public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
     {
-        ClusterMember removed = members.Find(request.ID) ?? throw EtcdStatus.MemberNotFound.Error();
+        ClusterMember removed = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
         if (options.Value.ChecksReconfiguration && removed.Kind == MemberKind.Voter)
             RequireQuorumWithout(request.ID);
         await ChangeAsync(
@@ -78,19 +78,19 @@ internal sealed class ClusterService(
 
     public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
     {
-        ClusterMember moved = members.Find(request.ID) ?? throw EtcdStatus.MemberNotFound.Error();
-        EndPoint address = Address(request.PeerURLs);
-        RequireUnused(request.PeerURLs, members.List().Where(member => member.ID != request.ID));
+        ClusterMember moved = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
+        EndPoint address = ParsePeerAddress(request.PeerURLs);
+        RequireUnusedPeerUrls(request.PeerURLs, members.List().Where(member => member.ID != request.ID));
         await ChangeAsync(MembershipChange.Move(moved.NodeId, address), static _ => true, context.CancellationToken).ConfigureAwait(false);
-        await members.MoveAsync(request.ID, request.PeerURLs, context.CancellationToken).ConfigureAwait(false);
+        await members.UpdatePeerUrlsAsync(request.ID, request.PeerURLs, context.CancellationToken).ConfigureAwait(false);
         return new MemberUpdateResponse { Header = headers.ForRevision(0), Members = { members.List() } };
     }
 
     public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
     {
-        ClusterMember learner = members.Find(request.ID) ?? throw EtcdStatus.MemberNotFound.Error();
+        ClusterMember learner = members.Find(request.ID) ?? throw EtcdErrorStatus.MemberNotFound.ToException();
         if (learner.Kind != MemberKind.Learner)
-            throw EtcdStatus.NotLearner.Error();
+            throw EtcdErrorStatus.NotLearner.ToException();
         await ChangeAsync(
             MembershipChange.PromoteIfCaughtUp(learner.NodeId),
             list => list.Any(member => member.NodeId == learner.NodeId && member.Kind != MemberKind.Learner),
@@ -109,15 +109,15 @@ internal sealed class ClusterService(
         }
         catch (RaftKvException e) when (e.Error is RaftKvError.MembershipRefused)
         {
-            throw new Status(StatusCode.FailedPrecondition, $"etcdserver: {e.Message}").Error();
+            throw new Status(StatusCode.FailedPrecondition, $"etcdserver: {e.Message}").ToException();
         }
         catch (RaftKvException e) when (e.Error is RaftKvError.UnhealthyCluster or RaftKvError.LearnerNotReady)
         {
-            throw (e.Error is RaftKvError.UnhealthyCluster ? EtcdStatus.Unhealthy : EtcdStatus.LearnerNotReady).Error();
+            throw (e.Error is RaftKvError.UnhealthyCluster ? EtcdErrorStatus.Unhealthy : EtcdErrorStatus.LearnerNotReady).ToException();
         }
         catch (RaftKvException e) when (e.Error is RaftKvError.NotLeader)
         {
-            throw EtcdStatus.TimedOut.Error();
+            throw EtcdErrorStatus.TimedOut.ToException();
         }
     }
 
@@ -126,20 +126,20 @@ internal sealed class ClusterService(
     {
         Member[] remaining = [.. members.List().Where(member => member.ID != id && !member.IsLearner)];
         if (remaining.Count(member => member.Name.Length > 0) < (remaining.Length / 2) + 1)
-            throw EtcdStatus.NotEnoughStarted.Error();
+            throw EtcdErrorStatus.NotEnoughStartedMembers.ToException();
     }
 
-    private static void RequireUnused(IEnumerable<string> urls, IEnumerable<Member> others)
+    private static void RequireUnusedPeerUrls(IEnumerable<string> urls, IEnumerable<Member> others)
     {
         if (others.Any(member => member.PeerURLs.Intersect(urls).Any()))
-            throw EtcdStatus.PeerUrlExists.Error();
+            throw EtcdErrorStatus.PeerUrlExists.ToException();
     }
 
     // Validates all URLs, and uses the first.
-    private static EndPoint Address(RepeatedField<string> urls)
+    private static EndPoint ParsePeerAddress(RepeatedField<string> urls)
     {
         if (urls.Count == 0 || urls.Any(url => PeerUrl.Address(url) is null))
-            throw EtcdStatus.MemberUrlsInvalid.Error();
+            throw EtcdErrorStatus.MemberUrlsInvalid.ToException();
         return PeerUrl.Address(urls[0])!;
     }
 }

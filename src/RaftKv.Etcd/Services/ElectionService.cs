@@ -10,17 +10,19 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Election service, which runs elections on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
-internal sealed class ElectionService(KeyValueStore store, ElectionKeys contenders, ResponseHeaderFactory headers, LongLivedStreams streams)
+internal sealed class ElectionService(
+    KeyValueStore store, LockContenderQueue contenders, ResponseHeaderFactory headers, LongLivedStreamRunner streams)
     : Election.ElectionBase
 {
-    public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
+    public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(
+        async () =>
     {
-        LockContender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
+        LockContender contender = await contenders.EnqueueAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
             .ConfigureAwait(false);
         LeaderKey key = new()
         {
             Name = request.Name,
-            Key = WireConverter.Bytes(contender.Key),
+            Key = WireConverter.ToByteString(contender.Key),
             Rev = contender.CreateRevision,
             Lease = contender.Lease,
         };
@@ -28,7 +30,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
             await ProclaimAsync(key, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
         try
         {
-            await contenders.WaitAsync(contender, context.CancellationToken).ConfigureAwait(false);
+            await contenders.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
         }
         catch (Exception)
         {
@@ -39,23 +41,24 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
         return new CampaignResponse { Header = headers.ForRevision(contender.Revision), Leader = key };
     });
 
-    public override Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
+    public override Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(
+        async () =>
     {
-        LeaderKey leader = request.Leader ?? throw EtcdStatus.LeaderNotProvided.Error();
+        LeaderKey leader = request.Leader ?? throw EtcdErrorStatus.LeaderNotProvided.ToException();
         long revision = await ProclaimAsync(leader, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
         return new ProclaimResponse { Header = headers.ForRevision(revision) };
     });
 
-    public override Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
+    public override Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>
     {
         (KeyValue? leader, long revision) = await contenders.FindHolderAsync(request.Name.Memory, context.CancellationToken).ConfigureAwait(false);
         return leader is null
-            ? throw EtcdStatus.ElectionNoLeader.Error()
-            : new LeaderResponse { Header = headers.ForRevision(revision), Kv = WireConverter.Pair(leader) };
+            ? throw EtcdErrorStatus.ElectionNoLeader.ToException()
+            : new LeaderResponse { Header = headers.ForRevision(revision), Kv = WireConverter.ToWireKeyValue(leader) };
     });
 
     public override Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context) =>
-        streams.RunAsync(context, token => UnknownCodeErrors.RunAsync(async () =>
+        streams.RunAsync(context, token => GrpcUnknownStatusMapper.RunAsync(async () =>
         {
             long sentRevision = 0;
             while (true)
@@ -65,19 +68,20 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
                 {
                     sentRevision = leader.ModRevision;
                     await responseStream.WriteAsync(
-                        new LeaderResponse { Header = headers.ForRevision(revision), Kv = WireConverter.Pair(leader) }, token).ConfigureAwait(false);
+                        new LeaderResponse { Header = headers.ForRevision(revision), Kv = WireConverter.ToWireKeyValue(leader) },
+                        token).ConfigureAwait(false);
                 }
                 // Watch the leader's key. While there is no leader, watch the keys of all candidates.
-                KeyRange watched = leader is null ? ElectionKeys.KeysUnder(request.Name.Memory) : KeyRange.Single(leader.Key);
-                WatchOptions next = new() { FromRevision = revision + 1 };
-                await foreach (WatchBatch _ in store.WatchAsync(watched, next, token).ConfigureAwait(false))
+                KeyRange watched = leader is null ? LockContenderQueue.KeysUnder(request.Name.Memory) : KeyRange.Single(leader.Key);
+                WatchOptions watchOptions = new() { FromRevision = revision + 1 };
+                await foreach (WatchBatch _ in store.WatchAsync(watched, watchOptions, token).ConfigureAwait(false))
                     break;
             }
         }));
 
-    public override Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
+    public override Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>
     {
-        LeaderKey leader = request.Leader ?? throw EtcdStatus.LeaderNotProvided.Error();
+        LeaderKey leader = request.Leader ?? throw EtcdErrorStatus.LeaderNotProvided.ToException();
         KeyRange key = KeyRange.Single(leader.Key.Memory);
         TransactionResult result = await store.TransactAsync(
             Transaction.When(Compare.CreateRevision(key).Equal(leader.Rev)).Then(Operation.Delete(key)), context.CancellationToken)
@@ -92,6 +96,6 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
             Transaction.When(Compare.CreateRevision(KeyRange.Single(leader.Key.Memory)).Equal(leader.Rev))
                 .Then(Operation.Put(leader.Key.Memory, value, options)),
             cancellationToken).ConfigureAwait(false);
-        return result.Succeeded ? result.Revision : throw EtcdStatus.ElectionNotLeader.Error();
+        return result.Succeeded ? result.Revision : throw EtcdErrorStatus.ElectionNotLeader.ToException();
     }
 }

@@ -13,7 +13,8 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The KV service, which reads and writes keys.</summary>
 internal sealed class KvService(
-    KeyValueStore store, ResponseHeaderFactory headers, ResponseMemory memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> api, TimeProvider time)
+    KeyValueStore store, ResponseHeaderFactory headers, ResponseMemoryLimiter memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> apiOptions,
+    TimeProvider time)
         : KV.KVBase
 {
     // The largest range that is sent in one piece. A larger range is read again and streamed, so this bounds the wasted read.
@@ -22,41 +23,43 @@ internal sealed class KvService(
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
         if (request.Key.IsEmpty)
-            throw EtcdStatus.KeyNotProvided.Error();
+            throw EtcdErrorStatus.KeyNotProvided.ToException();
         KeyRange range = WireConverter.Range(request.Key, request.RangeEnd);
-        RangeOptions options = TransactionReader.Options(request);
+        RangeOptions options = TxnRequestConverter.ToOptions(request);
         if (options is not { SortBy: SortBy.Key, Descending: false })
         {
-            TransactionResult sorted = await memory.ReadAsync(context, Transaction.Always(Operation.Range(range, options)), options.Serializable)
+            TransactionResult sorted = await memory.RunReadTransactionAsync(
+                context, Transaction.Always(Operation.Range(range, options)), options.Serializable)
                 .ConfigureAwait(false);
             return WireConverter.Range((RangeResult)sorted.Results[0], headers.ForRevision(sorted.Revision), HidesLeases(request));
         }
         using RangeReader reader = await store.OpenRangeAsync(range, options, context.CancellationToken).ConfigureAwait(false);
         if (TryReadBuffered(reader, context) is { } found)
             return WireConverter.Range(found, headers.ForRevision(found.Revision), HidesLeases(request));
-        LargeRangeWriter large = new(reader, headers.ForRevision(reader.Revision), HidesLeases(request), context);
-        metrics.Calls.SentBytes.Add(await large.SendAsync(memory, time).ConfigureAwait(false));
+        LargeRangeWriter largeWriter = new(reader, headers.ForRevision(reader.Revision), HidesLeases(request), context);
+        metrics.Calls.SentBytes.Add(await largeWriter.SendAsync(memory, time).ConfigureAwait(false));
         return new RangeResponse();
     }
 
     public override async Task RangeStream(RangeRequest request, IServerStreamWriter<RangeStreamResponse> responseStream, ServerCallContext context)
     {
         if (request.Key.IsEmpty)
-            throw EtcdStatus.KeyNotProvided.Error();
-        RangeOptions options = TransactionReader.Options(request);
-        RangeChunkSender.Check(request);
+            throw EtcdErrorStatus.KeyNotProvided.ToException();
+        RangeOptions options = TxnRequestConverter.ToOptions(request);
+        RangeChunkSender.RequireSupported(request);
         using MemoryReservation reservation = await memory.ReserveAsync(context, RangeChunkSender.ChunkBytes).ConfigureAwait(false);
-        (RangeResponse last, long revision) = await new RangeChunkSender(store, SendAsync, HidesLeases(request))
+        (RangeResponse lastChunk, long revision) = await new RangeChunkSender(store, SendAsync, HidesLeases(request))
             .SendAsync(WireConverter.Range(request.Key, request.RangeEnd), options, context.CancellationToken).ConfigureAwait(false);
-        last.Header = headers.ForRevision(revision);
-        await SendAsync(last).ConfigureAwait(false);
+        lastChunk.Header = headers.ForRevision(revision);
+        await SendAsync(lastChunk).ConfigureAwait(false);
 
         async Task SendAsync(RangeResponse chunk)
         {
             // Adjust the reservation, because a single pair may be larger than a chunk.
             reservation.Resize(
-                ResponseMemory.Cost(context, Math.Max(RangeChunkSender.ChunkBytes, chunk.Kvs.Sum(pair => pair.Key.Length + pair.Value.Length))));
-            reservation.BeginClientWait(context.Http().Abort);
+                ResponseMemoryLimiter.Cost(
+                    context, Math.Max(RangeChunkSender.ChunkBytes, chunk.Kvs.Sum(pair => pair.Key.Length + pair.Value.Length))));
+            reservation.BeginClientWait(context.ResolveHttpContext().Abort);
             await responseStream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk }, context.CancellationToken).ConfigureAwait(false);
             reservation.EndClientWait();
         }
@@ -64,37 +67,38 @@ internal sealed class KvService(
 
     public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
     {
-        PutOptions options = TransactionReader.Options(request);
-        PutResult result = context is WriteContext session
+        PutOptions options = TxnRequestConverter.ToOptions(request);
+        PutResult result = context is SessionWriteCallContext session
             ? await WriteOnceAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), session).ConfigureAwait(false)
             : await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken).ConfigureAwait(false);
         memory.ForceReserve(context, result);
-        return WireConverter.Put(result, headers.ForRevision(result.Revision));
+        return WireConverter.ToPutResponse(result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
     {
         if (request.Key.IsEmpty)
-            throw EtcdStatus.KeyNotProvided.Error();
+            throw EtcdErrorStatus.KeyNotProvided.ToException();
         DeleteOptions options = new() { ReturnPrevious = request.PrevKv };
         KeyRange range = WireConverter.Range(request.Key, request.RangeEnd);
-        DeleteResult result = context is WriteContext session
+        DeleteResult result = context is SessionWriteCallContext session
             ? await WriteOnceAsync<DeleteResult>(Operation.Delete(range, options), session).ConfigureAwait(false)
             : await store.DeleteAsync(range, options, context.CancellationToken).ConfigureAwait(false);
         memory.ForceReserve(context, result);
-        return WireConverter.Delete(result, headers.ForRevision(result.Revision));
+        return WireConverter.ToDeleteResponse(result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
-        Transaction transaction = TransactionReader.Read(request);
+        Transaction transaction = TxnRequestConverter.Read(request);
         TransactionResult result = transaction.IsReadOnly
-            ? await memory.ReadAsync(context, transaction, ReadBarrierPolicy.NeedsNoLeader(context, request)).ConfigureAwait(false)
-            : context is WriteContext session ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), session).ConfigureAwait(false)
+            ? await memory.RunReadTransactionAsync(context, transaction, ReadBarrierPolicy.CanReadLocally(context, request)).ConfigureAwait(false)
+            : context is SessionWriteCallContext session
+                ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), session).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)
             memory.ForceReserve(context, result);
-        return TransactionWriter.Write(request, result, headers.ForRevision(result.Revision));
+        return TxnResponseConverter.ToResponse(request, result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
@@ -114,18 +118,18 @@ internal sealed class KvService(
         return new CompactionResponse { Header = headers.Current() };
     }
 
-    private ValueTask<T> WriteOnceAsync<T>(Operation operation, WriteContext context)
-        where T : OperationResult => SessionWriter.WriteAsync<T>(store, operation, context.Id, context.CancellationToken);
+    private ValueTask<T> WriteOnceAsync<T>(Operation operation, SessionWriteCallContext context)
+        where T : OperationResult => SessionWriteExecutor.WriteAsync<T>(store, operation, context.Id, context.CancellationToken);
 
     // Returns null, and reserves nothing, if the range is large or the pool has no room.
     private RangeResult? TryReadBuffered(RangeReader reader, ServerCallContext context)
     {
         IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memory.UnreservedBytesMax, BufferedBytesMax));
-        return reader.IsDone && memory.TryReserve(context, ResponseMemory.Bytes(pairs))
+        return reader.IsDone && memory.TryReserve(context, ResponseMemoryLimiter.EstimateBytes(pairs))
             ? new RangeResult { Revision = reader.Revision, Items = pairs, Count = reader.Count(), More = reader.More }
             : null;
     }
 
     private bool HidesLeases(RangeRequest request) =>
-        request is { KeysOnly: true, SortTarget: not RangeRequest.Types.SortTarget.Value } && api.Value.ReportedVersion.Minor >= 7;
+        request is { KeysOnly: true, SortTarget: not RangeRequest.Types.SortTarget.Value } && apiOptions.Value.ReportedVersion.Minor >= 7;
 }

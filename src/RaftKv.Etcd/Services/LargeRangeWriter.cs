@@ -25,25 +25,25 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
     private const int PartBytes = 128 * 1024;
 
     // The store cannot reuse freed pages while the range is open, so a stalled client is aborted after this time.
-    private static readonly TimeSpan StallMax = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromMinutes(1);
 
-    private readonly HttpContext _http = context.Http();
-    private readonly bool _isJson = context is GatewayContext;
+    private readonly HttpContext _http = context.ResolveHttpContext();
+    private readonly bool _isJson = context is GatewayCallContext;
 
     /// <returns>The size of the response as protobuf, in bytes.</returns>
-    public async Task<long> SendAsync(ResponseMemory memory, TimeProvider time)
+    public async Task<long> SendAsync(ResponseMemoryLimiter memory, TimeProvider time)
     {
-        (long pairBytes, int largest) = Measure();
+        (long pairBytes, int largestPairBytes) = MeasurePairs();
         RangeResponse first = new() { Header = header };
         RangeResponse last = new() { More = reader.More, Count = reader.Count() };
         long length = first.CalculateSize() + pairBytes + last.CalculateSize();
         if (length > int.MaxValue && !_isJson)
-            throw EtcdStatus.ResponseTooLarge(int.MaxValue);
-        using MemoryReservation reservation = await memory.ReserveAsync(context, Math.Max(PartBytes, largest)).ConfigureAwait(false);
+            throw EtcdErrorStatus.ResponseTooLarge(int.MaxValue);
+        using MemoryReservation reservation = await memory.ReserveAsync(context, Math.Max(PartBytes, largestPairBytes)).ConfigureAwait(false);
         await _http.Response.StartAsync(context.CancellationToken).ConfigureAwait(false);
         try
         {
-            Begin(first, (int)length);
+            WriteStart(first, (int)length);
             reader.Rewind();
             for (bool isFirst = true; !reader.IsDone; isFirst = false)
             {
@@ -51,7 +51,7 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
                 WritePart(isFirst);
                 await FlushAsync(reservation, time).ConfigureAwait(false);
             }
-            End(last);
+            WriteEnd(last);
             return length;
         }
         catch
@@ -66,26 +66,26 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
     private PipeWriter Body => _http.Response.BodyWriter;
 
     // Returns the total encoded size of the pairs, including their tags, and the size of the largest pair.
-    private (long All, int Largest) Measure()
+    private (long All, int Largest) MeasurePairs()
     {
-        (long total, int largest) = (0, 0);
+        (long total, int largestPairBytes) = (0, 0);
         reader.Rewind();
         reader.Skim((pair, valueBytes) =>
         {
             context.CancellationToken.ThrowIfCancellationRequested();
-            int bytes = WireConverter.Pair(pair, hidesLeases).CalculateSize() + (valueBytes == 0 ? 0 : FieldBytes(valueBytes));
-            (total, largest) = (total + FieldBytes(bytes), Math.Max(largest, bytes));
+            int bytes = WireConverter.ToWireKeyValue(pair, hidesLeases).CalculateSize() + (valueBytes == 0 ? 0 : FieldBytes(valueBytes));
+            (total, largestPairBytes) = (total + FieldBytes(bytes), Math.Max(largestPairBytes, bytes));
         });
-        return (total, largest);
+        return (total, largestPairBytes);
     }
 
     private static int FieldBytes(int length) => 1 + CodedOutputStream.ComputeLengthSize(length) + length;
 
-    private void Begin(RangeResponse first, int length)
+    private void WriteStart(RangeResponse first, int length)
     {
         if (_isJson)
         {
-            WriteText(JsonMessages.Write(first)[..^1] + ",\"kvs\":[");
+            WriteText(GatewayJsonSerializer.Write(first)[..^1] + ",\"kvs\":[");
             return;
         }
         Span<byte> frame = stackalloc byte[5];
@@ -99,13 +99,13 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
     {
         using IMemoryOwner<byte> buffer = MemoryPool<byte>.Shared.Rent(PartBytes);
         RangeResponse part = new();
-        part.Kvs.AddRange(reader.Read(buffer.Memory[..PartBytes]).Select(pair => WireConverter.Pair(pair, hidesLeases)));
+        part.Kvs.AddRange(reader.Read(buffer.Memory[..PartBytes]).Select(pair => WireConverter.ToWireKeyValue(pair, hidesLeases)));
         if (!_isJson)
             Write(part);
         for (int i = 0; _isJson && i < part.Kvs.Count; i++)
         {
             WriteText(isFirst && i == 0 ? "" : ",");
-            WriteText(JsonMessages.Write(part.Kvs[i]));
+            WriteText(GatewayJsonSerializer.Write(part.Kvs[i]));
         }
     }
 
@@ -123,10 +123,10 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
         Body.Advance(bytes);
     }
 
-    private void End(RangeResponse last)
+    private void WriteEnd(RangeResponse last)
     {
         if (_isJson)
-            WriteText("]," + JsonMessages.Write(last)[1..]);
+            WriteText("]," + GatewayJsonSerializer.Write(last)[1..]);
         else
             last.WriteTo(Body);
     }
@@ -137,7 +137,7 @@ internal sealed class LargeRangeWriter(RangeReader reader, ResponseHeader header
     {
         reservation.BeginClientWait(_http.Abort);
         Task<FlushResult> flush = Body.FlushAsync(context.CancellationToken).AsTask();
-        await ((Task)flush).WaitAsync(StallMax, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ((Task)flush).WaitAsync(StallTimeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         reservation.EndClientWait();
         if (!flush.IsCompleted)
             _http.Abort();

@@ -12,20 +12,23 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>Implements etcd's Lease service. Any member can serve it.</summary>
 internal sealed class LeaseService(
-    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreams streams, AccessRules rules, IOptions<EtcdApiOptions> options)
+    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreamRunner streams, RequestAuthorizer rules, IOptions<EtcdApiOptions> options)
     : Wire.Lease.LeaseBase
 {
-    private const long NotFound = -1;
+    private const long NotFoundTtl = -1;
 
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
         if (request.TTL > ILeases.TimeToLiveMax.TotalSeconds)
-            throw (store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.NoSpace) ? EtcdStatus.NoSpace : EtcdStatus.LeaseTooLong).Error();
+        {
+            throw (store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.NoSpace) ? EtcdErrorStatus.NoSpace : EtcdErrorStatus.LeaseTooLong)
+                .ToException();
+        }
         // A time to live below the minimum is raised instead of rejected. The response reports the granted value.
         TimeSpan requested = TimeSpan.FromSeconds(Math.Max(0, request.TTL));
         TimeSpan granted = requested < options.Value.LeaseTimeMin ? options.Value.LeaseTimeMin : requested;
         LeaseGrant grant = await store.Leases.GrantAsync(granted, request.ID, context.CancellationToken).ConfigureAwait(false);
-        return new LeaseGrantResponse { Header = headers.ForRevision(grant.Revision), ID = grant.Id, TTL = Seconds(grant.TimeToLive) };
+        return new LeaseGrantResponse { Header = headers.ForRevision(grant.Revision), ID = grant.Id, TTL = CeilingSeconds(grant.TimeToLive) };
     }
 
     public override async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, ServerCallContext context)
@@ -42,15 +45,15 @@ internal sealed class LeaseService(
     {
         Leases.LeaseStatus? found = await store.Leases.GetAsync(request.ID, request.Keys, context.CancellationToken).ConfigureAwait(false);
         if (found is null)
-            return new LeaseTimeToLiveResponse { Header = headers.Current(), ID = request.ID, TTL = NotFound };
+            return new LeaseTimeToLiveResponse { Header = headers.Current(), ID = request.ID, TTL = NotFoundTtl };
         LeaseTimeToLiveResponse response = new()
         {
             Header = headers.Current(),
             ID = found.Id,
             TTL = (long)found.Remaining.TotalSeconds,
-            GrantedTTL = Seconds(found.TimeToLive),
+            GrantedTTL = CeilingSeconds(found.TimeToLive),
         };
-        response.Keys.AddRange(found.Keys.Select(WireConverter.Bytes));
+        response.Keys.AddRange(found.Keys.Select(WireConverter.ToByteString));
         return response;
     }
 
@@ -88,7 +91,7 @@ internal sealed class LeaseService(
             LeaseKeepAliveResponse response = new() { Header = headers.Current(), ID = id };
             try
             {
-                response.TTL = Seconds((await store.Leases.KeepAliveAsync(id, token).ConfigureAwait(false)).TimeToLive);
+                response.TTL = CeilingSeconds((await store.Leases.KeepAliveAsync(id, token).ConfigureAwait(false)).TimeToLive);
             }
             catch (RaftKvException e) when (e.Error == RaftKvError.LeaseNotFound)
             {
@@ -98,5 +101,5 @@ internal sealed class LeaseService(
         }
     }
 
-    private static long Seconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);
+    private static long CeilingSeconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);
 }

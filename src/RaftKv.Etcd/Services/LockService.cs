@@ -7,15 +7,16 @@ using RaftKv.Etcd.Wire.Concurrency;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Lock service, which acquires locks on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
-internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, ResponseHeaderFactory headers) : Wire.Concurrency.Lock.LockBase
+internal sealed class LockService(KeyValueStore store, LockContenderQueue electionKeys, ResponseHeaderFactory headers)
+    : Wire.Concurrency.Lock.LockBase
 {
-    public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
+    public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>
     {
-        LockContender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
+        LockContender contender = await electionKeys.EnqueueAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
             .ConfigureAwait(false);
         try
         {
-            await contenders.WaitAsync(contender, context.CancellationToken).ConfigureAwait(false);
+            await electionKeys.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
         }
         catch (Exception)
         {
@@ -27,11 +28,11 @@ internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, 
         // As in etcd, a read at the header's revision shows all that the previous holder wrote.
         RangeResult lockKey = await store.RangeAsync(KeyRange.Single(contender.Key), null, context.CancellationToken).ConfigureAwait(false);
         if (lockKey.Items.Count == 0)
-            throw EtcdStatus.SessionExpired.Error();
-        return new LockResponse { Header = headers.ForRevision(lockKey.Revision), Key = WireConverter.Bytes(contender.Key) };
+            throw EtcdErrorStatus.SessionExpired.ToException();
+        return new LockResponse { Header = headers.ForRevision(lockKey.Revision), Key = WireConverter.ToByteString(contender.Key) };
     });
 
-    public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
+    public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>
     {
         DeleteResult deleted = await store.DeleteAsync(KeyRange.Single(request.Key.Memory), null, context.CancellationToken)
             .ConfigureAwait(false);

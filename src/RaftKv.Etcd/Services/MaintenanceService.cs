@@ -15,12 +15,12 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.</summary>
 internal sealed class MaintenanceService(
-    KeyValueStore store, MemberRegistry members, MemberAlarms alarms, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options,
-    ResponseMemory memory)
+    KeyValueStore store, MemberRegistry members, EtcdAlarmAdapter alarms, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options,
+    ResponseMemoryLimiter memory)
     : Maintenance.MaintenanceBase
 {
     // Larger pieces would cost the receiver more in garbage collection.
-    private const int PieceBytes = 64 * 1024;
+    private const int SnapshotChunkBytes = 64 * 1024;
 
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
     {
@@ -41,7 +41,7 @@ internal sealed class MaintenanceService(
             IsLearner = members.IsLearner,
         };
         if (status.Leader is null)
-            response.Errors.Add(EtcdStatus.NoLeader.Detail);
+            response.Errors.Add(EtcdErrorStatus.NoLeader.Detail);
         // Matches protobuf's text format, including the trailing space.
         response.Errors.AddRange(alarms.Current.Select(alarm => $"memberID:{alarm.MemberID} alarm:{alarm.Alarm.ToString().ToUpperInvariant()} "));
         return Task.FromResult(response);
@@ -50,7 +50,7 @@ internal sealed class MaintenanceService(
     public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
     {
         if (!Enum.IsDefined(request.Action))
-            throw EtcdStatus.UnknownAlarmAction.Error();
+            throw EtcdErrorStatus.UnknownAlarmAction.ToException();
         AlarmResponse response = new();
         bool isValidAlarm = request.Alarm != AlarmType.None && Enum.IsDefined(request.Alarm);
         switch (request.Action)
@@ -74,15 +74,15 @@ internal sealed class MaintenanceService(
     public async Task<FactsResponse> CollectFacts(FactsRequest request, ServerCallContext context) =>
         new() { Json = await store.Diagnostics.CollectAsync(request.WithHashes, context.CancellationToken).ConfigureAwait(false) };
 
-    public Task<ErasureResponse> Erase(EraseRequest request, ServerCallContext context) => DescribeAsync(request.Force
+    public Task<ErasureResponse> Erase(EraseRequest request, ServerCallContext context) => ToResponseAsync(request.Force
         ? store.ForceErasureAsync(TimeSpan.Zero, context.CancellationToken)
         : store.EraseAsync(TimeSpan.Zero, context.CancellationToken));
 
     public Task<ErasureResponse> GetErasureStatus(ErasureStatusRequest request, ServerCallContext context) =>
-        DescribeAsync(store.GetErasureStatusAsync(context.CancellationToken));
+        ToResponseAsync(store.GetErasureStatusAsync(context.CancellationToken));
 
     public Task<ErasureResponse> Dismiss(DismissRequest request, ServerCallContext context) =>
-        DescribeAsync(store.DismissFormerMembersAsync(request.Members.Select(static id => new Raft.NodeId(id)), context.CancellationToken));
+        ToResponseAsync(store.DismissFormerMembersAsync(request.Members.Select(static id => new Raft.NodeId(id)), context.CancellationToken));
 
     /// <summary>Does nothing, because the store reclaims space in the background.</summary>
     public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context) =>
@@ -90,7 +90,8 @@ internal sealed class MaintenanceService(
 
     /// <summary>Always fails, because no etcd member can join this cluster. To move to etcd, use <c>raftkv export</c>.</summary>
     public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) =>
-        throw (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel ? EtcdStatus.NoDowngrade : EtcdStatus.DowngradeTargetInvalid).Error();
+        throw (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel ? EtcdErrorStatus.NoDowngrade : EtcdErrorStatus.DowngradeTargetInvalid)
+            .ToException();
 
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
@@ -112,42 +113,42 @@ internal sealed class MaintenanceService(
     public override async Task Snapshot(
         SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context)
     {
-        using MemoryReservation? reservation = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
+        using MemoryReservation? reservation = await memory.ReserveSortMemoryAsync(context).ConfigureAwait(false);
         SnapshotStream snapshot =
             await SnapshotStream.BeginAsync(
                 store, options.Value.TemporaryFolder, (int?)reservation?.Bytes, context.CancellationToken).ConfigureAwait(false);
         await using ConfiguredAsyncDisposable disposal = snapshot.ConfigureAwait(false);
         using Stream content = snapshot.Content;
         // A write copies the message into the connection's buffers, so one array can be reused.
-        byte[] buffer = new byte[PieceBytes];
+        byte[] buffer = new byte[SnapshotChunkBytes];
         for (long remaining = snapshot.Length; remaining > 0;)
         {
-            Memory<byte> piece = buffer.AsMemory(0, (int)Math.Min(PieceBytes, remaining));
-            await content.ReadExactlyAsync(piece, context.CancellationToken).ConfigureAwait(false);
-            remaining -= piece.Length;
+            Memory<byte> chunk = buffer.AsMemory(0, (int)Math.Min(SnapshotChunkBytes, remaining));
+            await content.ReadExactlyAsync(chunk, context.CancellationToken).ConfigureAwait(false);
+            remaining -= chunk.Length;
             SnapshotResponse part = new()
             {
                 RemainingBytes = (ulong)remaining,
-                Blob = WireConverter.Bytes(piece),
+                Blob = WireConverter.ToByteString(chunk),
                 Version = options.Value.StorageVersion,
             };
-            reservation?.BeginClientWait(context.Http().Abort);
+            reservation?.BeginClientWait(context.ResolveHttpContext().Abort);
             await responseStream.WriteAsync(part, context.CancellationToken).ConfigureAwait(false);
             reservation?.EndClientWait();
         }
         byte[] digest = new byte[SHA256.HashSizeInBytes];
         await content.ReadExactlyAsync(digest, context.CancellationToken).ConfigureAwait(false);
-        SnapshotResponse last = new() { Blob = WireConverter.Bytes(digest), Version = options.Value.StorageVersion };
-        await responseStream.WriteAsync(last, context.CancellationToken).ConfigureAwait(false);
+        SnapshotResponse digestResponse = new() { Blob = WireConverter.ToByteString(digest), Version = options.Value.StorageVersion };
+        await responseStream.WriteAsync(digestResponse, context.CancellationToken).ConfigureAwait(false);
     }
 
     public override async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context)
     {
         KeyValueStoreStatus status = store.Status;
         if (status.Role != Raft.Role.Leader)
-            throw EtcdStatus.NotLeader.Error();
+            throw EtcdErrorStatus.NotLeader.ToException();
         if (members.Find(request.TargetID) is not { Kind: MemberKind.Voter } target)
-            throw EtcdStatus.BadTransferee.Error();
+            throw EtcdErrorStatus.BadLeaderTransferee.ToException();
         if (target.NodeId == status.NodeId)
             return new MoveLeaderResponse();
         try
@@ -157,16 +158,16 @@ internal sealed class MaintenanceService(
         }
         catch (RaftKvException timeout) when (timeout.Error == RaftKvError.Timeout)
         {
-            throw EtcdStatus.TransferTimedOut.Error();
+            throw EtcdErrorStatus.LeaderTransferTimedOut.ToException();
         }
     }
 
     private async Task<uint> HashAsync(long revision, ServerCallContext context)
     {
-        using MemoryReservation? reservation = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
+        using MemoryReservation? reservation = await memory.ReserveSortMemoryAsync(context).ConfigureAwait(false);
         return await Task.Run(() => store.Hash(revision), context.CancellationToken).ConfigureAwait(false);
     }
 
-    private static async Task<ErasureResponse> DescribeAsync(Task<ErasureStatus> status) =>
-        new() { Json = ErasureJson.Write(await status.ConfigureAwait(false)) };
+    private static async Task<ErasureResponse> ToResponseAsync(Task<ErasureStatus> status) =>
+        new() { Json = ErasureStatusJsonWriter.Write(await status.ConfigureAwait(false)) };
 }

@@ -23,46 +23,46 @@ internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, 
     private static readonly Status FilterUnsupported = new(StatusCode.Unimplemented, "RangeStream does not support revision filters");
 
     /// <summary>Rejects sort orders and revision filters, which a streamed range does not support.</summary>
-    public static void Check(RangeRequest request)
+    public static void RequireSupported(RangeRequest request)
     {
         if (request is not ({ SortOrder: RangeRequest.Types.SortOrder.None }
             or { SortOrder: RangeRequest.Types.SortOrder.Ascend, SortTarget: RangeRequest.Types.SortTarget.Key }))
-            throw SortUnsupported.Error();
+            throw SortUnsupported.ToException();
         if (request is not { MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0 })
-            throw FilterUnsupported.Error();
+            throw FilterUnsupported.ToException();
     }
 
     /// <summary>Sends all but the last chunk.</summary>
     /// <returns>The last chunk, with <c>count</c> and <c>more</c>, and the store's revision at the start.</returns>
     public async Task<(RangeResponse Last, long Revision)> SendAsync(KeyRange range, RangeOptions options, CancellationToken cancellationToken)
     {
-        RangeOptions counting = new() { Serializable = options.Serializable, Revision = options.Revision, CountOnly = true };
-        RangeResult total = await store.RangeAsync(range, counting, cancellationToken).ConfigureAwait(false);
+        RangeOptions countOptions = new() { Serializable = options.Serializable, Revision = options.Revision, CountOnly = true };
+        RangeResult countResult = await store.RangeAsync(range, countOptions, cancellationToken).ConfigureAwait(false);
         RangeResponse chunk = new();
         if (!options.CountOnly)
         {
-            RangeOptions pages = new()
+            RangeOptions pageOptions = new()
             {
                 Serializable = true,
-                Revision = options.Revision == 0 ? total.Revision : options.Revision,
+                Revision = options.Revision == 0 ? countResult.Revision : options.Revision,
                 Limit = options.Limit,
                 KeysOnly = options.KeysOnly,
                 PageSize = PageSize,
             };
             int bytes = 0;
-            await foreach (KeyValue found in store.EnumerateAsync(range, pages, cancellationToken).ConfigureAwait(false))
+            await foreach (KeyValue found in store.EnumerateAsync(range, pageOptions, cancellationToken).ConfigureAwait(false))
             {
                 if (bytes >= ChunkBytes)
                 {
                     await send(chunk).ConfigureAwait(false);
                     (chunk, bytes) = (new RangeResponse(), 0);
                 }
-                chunk.Kvs.Add(WireConverter.Pair(found, hidesLeases));
+                chunk.Kvs.Add(WireConverter.ToWireKeyValue(found, hidesLeases));
                 bytes += chunk.Kvs[^1].CalculateSize();
             }
-            chunk.More = options.Limit > 0 && total.Count > options.Limit;
+            chunk.More = options.Limit > 0 && countResult.Count > options.Limit;
         }
-        chunk.Count = total.Count;
-        return (chunk, total.Revision);
+        chunk.Count = countResult.Count;
+        return (chunk, countResult.Revision);
     }
 }

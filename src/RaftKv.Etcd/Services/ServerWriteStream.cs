@@ -13,27 +13,28 @@ namespace RaftKv.Etcd.Services;
 /// <param name="context">The stream's call.</param>
 /// <param name="memory">The memory pool for requests. The stream is not read while a message waits for memory.</param>
 /// <param name="time">The clock.</param>
-/// <param name="run">Runs a write, with its deadline.</param>
+/// <param name="runWrite">Runs a write, with its deadline.</param>
 internal sealed class ServerWriteStream(
-    IAsyncStreamReader<WriteBatch> requests, IServerStreamWriter<ResultBatch> responses, ServerCallContext context, MemoryPool memory,
-    TimeProvider time, Func<SessionWrite, DateTime, CancellationToken, Task<SessionResult>> run) : IDisposable
+    IAsyncStreamReader<WriteBatch> requests, IServerStreamWriter<ResultBatch> responses, ServerCallContext context, MemoryReservationPool memory,
+    TimeProvider time, Func<SessionWrite, DateTime, CancellationToken, Task<SessionResult>> runWrite) : IDisposable
 {
     private const int InFlightMax = 4096;
 
     // A pending write uses about this many times its size in memory: as bytes, a message, a command, a proposal and the objects that await it.
-    private const int Copies = 12;
-    private const int WriteBytes = 1024;
+    private const int MemoryCostFactor = 12;
+    private const int WriteOverheadBytes = 1024;
 
     private static readonly Status InvalidBatch = new(
         StatusCode.InvalidArgument,
-        $"raftkv: a message has at most {SessionWrites.BatchWritesMax} writes and {SessionWrites.BatchBytesMax} bytes, and asks for no pairs");
+        $"raftkv: a message has at most {SessionWriteLimits.BatchWritesMax} writes and {SessionWriteLimits.BatchBytesMax} bytes, and asks for no "
+        + "pairs");
 
-    // _window bounds this queue. Permits are released as results are sent, so the server stops reading from a client that reads no results.
+    // _inFlightPermits bounds this queue. Permits are released as results are sent, so the server stops reading from a client that reads no results.
     private readonly Channel<SessionResult> _results = Channel.CreateUnbounded<SessionResult>(new UnboundedChannelOptions { SingleReader = true });
-    private readonly SemaphoreSlim _window = new(InFlightMax);
+    private readonly SemaphoreSlim _inFlightPermits = new(InFlightMax);
 
     // The number of batches in flight, plus one while the request stream is being read.
-    private int _running = 1;
+    private int _runningCount = 1;
 
     /// <summary>
     /// Serves the stream until the client closes it or the token is canceled. In both cases, the writes in flight still get their results.
@@ -43,11 +44,11 @@ internal sealed class ServerWriteStream(
         // The stream can last for days, so its writes must not become part of its trace.
         Activity.Current = null;
         await responses.WriteAsync(new ResultBatch(), CancellationToken.None).ConfigureAwait(false);
-        Task sending = SendAsync();
+        Task sending = SendResultsAsync();
         try
         {
             while (await requests.MoveNext(stopping).ConfigureAwait(false))
-                await BeginAsync(requests.Current, stopping).ConfigureAwait(false);
+                await StartBatchAsync(requests.Current, stopping).ConfigureAwait(false);
         }
         finally
         {
@@ -57,41 +58,41 @@ internal sealed class ServerWriteStream(
         }
     }
 
-    public void Dispose() => _window.Dispose();
+    public void Dispose() => _inFlightPermits.Dispose();
 
-    private static SessionResult Failure(SessionWrite write, RpcException error) =>
+    private static SessionResult FailureResult(SessionWrite write, RpcException error) =>
         new() { Id = write.Id, Failure = new WriteFailure { Code = (int)error.StatusCode, Message = error.Status.Detail } };
 
-    private async Task BeginAsync(WriteBatch batch, CancellationToken stopping)
+    private async Task StartBatchAsync(WriteBatch batch, CancellationToken stopping)
     {
         int bytes = batch.CalculateSize();
-        if (batch.Writes.Count > SessionWrites.BatchWritesMax || bytes > SessionWrites.BatchBytesMax || batch.TimeoutMs < 0
-            || !batch.Writes.All(SessionWrites.HasSmallResponse))
+        if (batch.Writes.Count > SessionWriteLimits.BatchWritesMax || bytes > SessionWriteLimits.BatchBytesMax || batch.TimeoutMs < 0
+            || !batch.Writes.All(SessionWriteLimits.HasSmallResponse))
         {
-            throw InvalidBatch.Error();
+            throw InvalidBatch.ToException();
         }
         for (int taken = 0; taken < batch.Writes.Count; taken++)
-            await _window.WaitAsync(stopping).ConfigureAwait(false);
+            await _inFlightPermits.WaitAsync(stopping).ConfigureAwait(false);
         TimeSpan? timeout = batch.TimeoutMs == 0 ? null : TimeSpan.FromMilliseconds(batch.TimeoutMs);
-        long cost = ((long)Copies * bytes) + (WriteBytes * batch.Writes.Count);
+        long cost = ((long)MemoryCostFactor * bytes) + (WriteOverheadBytes * batch.Writes.Count);
         MemoryReservation? reservation = null;
         try
         {
             // A single small batch skips the pool, so that it does not queue behind large requests. Small unary calls skip the pool too.
-            if (cost > CallMemory.SmallBytes || Volatile.Read(ref _running) > 1)
-                reservation = await memory.ReserveAsync(cost, CallMemory.WaitTimeout(timeout), stopping).ConfigureAwait(false);
+            if (cost > CallMemoryLimits.SmallMessageBytesMax || Volatile.Read(ref _runningCount) > 1)
+                reservation = await memory.ReserveAsync(cost, CallMemoryLimits.WaitTimeout(timeout), stopping).ConfigureAwait(false);
         }
         catch (RpcException error)
         {
             foreach (SessionWrite write in batch.Writes)
-                _results.Writer.TryWrite(Failure(write, error));
+                _results.Writer.TryWrite(FailureResult(write, error));
             return;
         }
-        Interlocked.Increment(ref _running);
-        _ = RunAsync(batch, timeout, reservation);
+        Interlocked.Increment(ref _runningCount);
+        _ = RunBatchAsync(batch, timeout, reservation);
     }
 
-    private async Task RunAsync(WriteBatch batch, TimeSpan? timeout, MemoryReservation? reservation)
+    private async Task RunBatchAsync(WriteBatch batch, TimeSpan? timeout, MemoryReservation? reservation)
     {
         try
         {
@@ -115,40 +116,40 @@ internal sealed class ServerWriteStream(
     {
         try
         {
-            _results.Writer.TryWrite(await run(write, deadline, token).ConfigureAwait(false));
+            _results.Writer.TryWrite(await runWrite(write, deadline, token).ConfigureAwait(false));
         }
         catch (RpcException error)
         {
-            _results.Writer.TryWrite(Failure(write, error));
+            _results.Writer.TryWrite(FailureResult(write, error));
         }
     }
 
     private void DecrementRunning()
     {
-        if (Interlocked.Decrement(ref _running) == 0)
+        if (Interlocked.Decrement(ref _runningCount) == 0)
             _results.Writer.Complete();
     }
 
     // Completes only after the last write has finished, even if the client has disconnected.
-    private async Task SendAsync()
+    private async Task SendResultsAsync()
     {
         ResultBatch batch = new();
-        Task sent = Task.CompletedTask;
+        Task lastSend = Task.CompletedTask;
         while (await _results.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
         {
             // Writes that share a flush complete together. Yield, so that their results join this batch.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            for (int bytes = 0; bytes < SessionWrites.BatchBytesMax && _results.Reader.TryRead(out SessionResult? result);)
+            for (int bytes = 0; bytes < SessionWriteLimits.BatchBytesMax && _results.Reader.TryRead(out SessionResult? result);)
             {
                 batch.Results.Add(result);
                 bytes += result.CalculateSize();
             }
-            if (sent.IsCompletedSuccessfully)
-                await (sent = WriteAsync(batch)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            _window.Release(batch.Results.Count);
+            if (lastSend.IsCompletedSuccessfully)
+                await (lastSend = WriteAsync(batch)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _inFlightPermits.Release(batch.Results.Count);
             batch.Results.Clear();
         }
-        await sent.ConfigureAwait(false);
+        await lastSend.ConfigureAwait(false);
     }
 
     private async Task WriteAsync(ResultBatch batch)

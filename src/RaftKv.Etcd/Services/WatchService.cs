@@ -13,12 +13,12 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Watch service. One stream carries any number of watches.</summary>
 internal sealed class WatchService(
-    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreams streams, IOptions<EtcdApiOptions> options, AccessChecker access,
+    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreamRunner streams, IOptions<EtcdApiOptions> options, AccessChecker access,
     EtcdMetrics metrics,
-    ResponseMemory memory, CallAudit audit) : Wire.Watch.WatchBase
+    ResponseMemoryLimiter memory, CallAuditRecorder audit) : Wire.Watch.WatchBase
 {
     // Clients accept messages that exceed the maximum request size by this much.
-    private const int FragmentSlack = 512 * 1024;
+    private const int FragmentOverheadBytes = 512 * 1024;
 
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(1);
 
@@ -26,14 +26,15 @@ internal sealed class WatchService(
         IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
     {
         using ServerWatchStream stream = new(
-            store, headers, responseStream, new WatchMemory(memory, context), options.Value.RequestBytesMax + FragmentSlack,
-            request => new WatchPermission(access, audit, context, request));
+            store, headers, responseStream, new WatchMemoryLimiter(memory, context), options.Value.RequestBytesMax + FragmentOverheadBytes,
+            request => new WatchPermissionChecker(access, audit, context, request));
         metrics.Watches.Add(stream.GetStats);
         try
         {
             await streams.RunAsync(
-                context, stream.SendLoopAsync, token => ReadAsync(requestStream, stream, token), token => ReportAsync(stream, token),
-                token => ReportAllAsync(stream, context, token)).ConfigureAwait(false);
+                context, stream.SendLoopAsync, token => ReadRequestsAsync(requestStream, stream, token), token =>
+                    WatchProgressLoopAsync(stream, token),
+                token => StreamProgressLoopAsync(stream, context, token)).ConfigureAwait(false);
         }
         finally
         {
@@ -41,7 +42,8 @@ internal sealed class WatchService(
         }
     }
 
-    private static async Task ReadAsync(IAsyncStreamReader<WatchRequest> requests, ServerWatchStream stream, CancellationToken cancellationToken)
+    private static async Task ReadRequestsAsync(
+        IAsyncStreamReader<WatchRequest> requests, ServerWatchStream stream, CancellationToken cancellationToken)
     {
         while (await requests.MoveNext(cancellationToken).ConfigureAwait(false))
             await stream.HandleAsync(requests.Current, cancellationToken).ConfigureAwait(false);
@@ -51,22 +53,23 @@ internal sealed class WatchService(
 
     // Sends periodic progress to RaftKv's client. That client resumes an idle watch from the last reported revision, which could otherwise be
     // compacted by then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
-    private async Task ReportAllAsync(ServerWatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
+    private async Task StreamProgressLoopAsync(ServerWatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval, TimeProvider.System);
+        using PeriodicTimer timer = new(
+            context.GetHeader("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval, TimeProvider.System);
         for (long reportedRevision = 0; await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);)
         {
             long revision = store.Status.Revision;
             if (revision != reportedRevision)
-                await stream.ReportAllAsync(cancellationToken).ConfigureAwait(false);
+                await stream.ReportStreamProgressAsync(cancellationToken).ConfigureAwait(false);
             reportedRevision = revision;
         }
     }
 
-    private async Task ReportAsync(ServerWatchStream stream, CancellationToken cancellationToken)
+    private async Task WatchProgressLoopAsync(ServerWatchStream stream, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(options.Value.WatchProgressInterval, TimeProvider.System);
         while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
-            await stream.ReportEachAsync(cancellationToken).ConfigureAwait(false);
+            await stream.ReportWatchProgressAsync(cancellationToken).ConfigureAwait(false);
     }
 }

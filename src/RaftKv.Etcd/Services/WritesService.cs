@@ -8,13 +8,14 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>Serves session writes, which a client can retry safely. Each passes through the gate as a regular put, delete or transaction.</summary>
 internal sealed class WritesService(
-    KeyValueStore store, KvService keys, CallGate gate, LongLivedStreams streams, RequestAdmission admission, TimeProvider time) : Writes.WritesBase
+    KeyValueStore store, KvService kvService, CallGate gate, LongLivedStreamRunner streams, RequestMemoryLimiter admission, TimeProvider time)
+        : Writes.WritesBase
 {
-    private static readonly Status Malformed = new(StatusCode.InvalidArgument, "raftkv: the write has no request, or no valid session slot");
+    private static readonly Status MalformedWrite = new(StatusCode.InvalidArgument, "raftkv: the write has no request, or no valid session slot");
 
-    private readonly Func<PutRequest, ServerCallContext, Task<PutResponse>> _put = keys.Put;
-    private readonly Func<DeleteRangeRequest, ServerCallContext, Task<DeleteRangeResponse>> _delete = keys.DeleteRange;
-    private readonly Func<TxnRequest, ServerCallContext, Task<TxnResponse>> _transact = keys.Txn;
+    private readonly Func<PutRequest, ServerCallContext, Task<PutResponse>> _put = kvService.Put;
+    private readonly Func<DeleteRangeRequest, ServerCallContext, Task<DeleteRangeResponse>> _delete = kvService.DeleteRange;
+    private readonly Func<TxnRequest, ServerCallContext, Task<TxnResponse>> _transact = kvService.Txn;
 
     public override async Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
         new() { Session = await store.OpenWriteSessionAsync(context.CancellationToken).ConfigureAwait(false) };
@@ -32,14 +33,14 @@ internal sealed class WritesService(
 
     public override async Task<DeclareCacheResponse> DeclareCache(DeclareCacheRequest request, ServerCallContext context)
     {
-        await store.DropOldValuesAsync(request.KeyPrefix.Memory, DeclaredCachePrefixes.EntryMarker, context.CancellationToken).ConfigureAwait(false);
+        await store.DropOldValuesAsync(request.KeyPrefix.Memory, CachePrefixTracker.EntryMarker, context.CancellationToken).ConfigureAwait(false);
         return new DeclareCacheResponse();
     }
 
     private async Task<SessionResult> RunAsync(SessionWrite write, ServerCallContext outerCall, DateTime deadline, CancellationToken token)
     {
-        if (write is not { Session: not 0, Slot: >= 0 and < SessionWrites.SlotsMax, Sequence: > 0 })
-            throw Malformed.Error();
+        if (write is not { Session: not 0, Slot: >= 0 and < SessionWriteLimits.SlotsMax, Sequence: > 0 })
+            throw MalformedWrite.ToException();
         WriteId id = new(write.Session, write.Slot, write.Sequence);
         SessionResult result = new() { Id = write.Id };
         if (write.Put is { } put)
@@ -48,9 +49,9 @@ internal sealed class WritesService(
             result.DeleteRange = await gate.RunAsync(ContextFor("/etcdserverpb.KV/DeleteRange"), delete, _delete).ConfigureAwait(false);
         else
             result.Txn = await gate.RunAsync(
-                ContextFor("/etcdserverpb.KV/Txn"), write.Txn ?? throw Malformed.Error(), _transact).ConfigureAwait(false);
+                ContextFor("/etcdserverpb.KV/Txn"), write.Txn ?? throw MalformedWrite.ToException(), _transact).ConfigureAwait(false);
         return result;
 
-        WriteContext ContextFor(string method) => new(outerCall, method, id, deadline, token) { UsesReserve = write.UsesReserve };
+        SessionWriteCallContext ContextFor(string method) => new(outerCall, method, id, deadline, token) { UsesReserve = write.UsesReserve };
     }
 }

@@ -14,17 +14,17 @@ internal sealed class SnapshotStream : IAsyncDisposable
     private readonly Pipe _pipe;
     private readonly TaskCompletionSource<long> _lengthSource = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly StoreImage _image;
-    private readonly Task _writing;
+    private readonly Task _writerTask;
 
-    private SnapshotStream(StoreImage image, string folder, int? bytesMax, CancellationTokenSource stop)
+    private SnapshotStream(StoreImage image, string folder, int? memoryBytesMax, CancellationTokenSource stop)
     {
-        int bufferBytes = Math.Min(BufferBytesMax, bytesMax / 16 ?? BufferBytesMax);
+        int bufferBytes = Math.Min(BufferBytesMax, memoryBytesMax / 16 ?? BufferBytesMax);
         _pipe = new Pipe(new PipeOptions(
             pauseWriterThreshold: bufferBytes, resumeWriterThreshold: bufferBytes / 2, minimumSegmentSize: SegmentBytes,
             useSynchronizationContext: false));
         (_image, _stop) = (image, stop);
-        _writing = Task.Factory.StartNew(
-            () => Write(folder, bytesMax), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        _writerTask = Task.Factory.StartNew(
+            () => Write(folder, memoryBytesMax), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
     /// <summary>The size of the database in bytes, excluding the digest that follows it.</summary>
@@ -36,12 +36,12 @@ internal sealed class SnapshotStream : IAsyncDisposable
     /// <summary>Starts a snapshot of this member's local state.</summary>
     /// <param name="store">The member's store.</param>
     /// <param name="folder">The folder for a temporary file.</param>
-    /// <param name="bytesMax">The approximate memory limit, or null for a share of the machine's memory.</param>
+    /// <param name="memoryBytesMax">The approximate memory limit, or null for a share of the machine's memory.</param>
     /// <param name="cancellationToken">Cancels the snapshot.</param>
-    public static async Task<SnapshotStream> BeginAsync(KeyValueStore store, string folder, int? bytesMax, CancellationToken cancellationToken)
+    public static async Task<SnapshotStream> BeginAsync(KeyValueStore store, string folder, int? memoryBytesMax, CancellationToken cancellationToken)
     {
         StoreImage image = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
-        SnapshotStream snapshot = new(image, folder, bytesMax, CancellationTokenSource.CreateLinkedTokenSource(cancellationToken));
+        SnapshotStream snapshot = new(image, folder, memoryBytesMax, CancellationTokenSource.CreateLinkedTokenSource(cancellationToken));
         try
         {
             snapshot.Length = await snapshot._lengthSource.Task.ConfigureAwait(false);
@@ -59,17 +59,17 @@ internal sealed class SnapshotStream : IAsyncDisposable
     {
         await _stop.CancelAsync().ConfigureAwait(false);
         await _pipe.Reader.CompleteAsync().ConfigureAwait(false);
-        await _writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _writerTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _image.Dispose();
         _stop.Dispose();
     }
 
-    private void Write(string folder, int? bytesMax)
+    private void Write(string folder, int? memoryBytesMax)
     {
         ThreadPriorities.LowerCurrentThread();
         try
         {
-            using StoreContent content = new(_image, folder, _stop.Token, bytesMax);
+            using StoreImageEtcdContent content = new(_image, folder, _stop.Token, memoryBytesMax);
             EtcdSnapshotWriter writer = new(content, []);
             _lengthSource.SetResult(writer.Length);
             using (Stream output = _pipe.Writer.AsStream(leaveOpen: true))

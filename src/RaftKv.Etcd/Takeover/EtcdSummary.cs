@@ -11,7 +11,7 @@ public sealed class EtcdSummary
 {
     internal EtcdSummary(long revision, ReadOnlyMemory<byte> users, ReadOnlyMemory<byte> members)
     {
-        AuthData auth = AuthStore.Read(users);
+        AuthData auth = AuthStore.Parse(users);
         (Revision, IsAuthEnabled, AuthRevision) = (revision, auth.Enabled, (long)auth.Revision);
         Members =
         [

@@ -46,15 +46,15 @@ public static class EtcdTakeover
         NodeId[] learners = [.. source.Members.Members.Where(member => member.IsLearner).Select(member => EtcdIds.Node(member.Id))];
         StoreRecovery.Found(options, learners, load =>
         {
-            new DatabaseReader(source.Database, load).Read(progress);
-            EtcdLogReplay replay = new(source, load, leaseTimeMin);
+            new EtcdDatabaseImporter(source.Database, load).Import(progress);
+            EtcdLogReplayer replayer = new(source, load, leaseTimeMin);
             foreach (EtcdLogEntry entry in source.Entries.TakeWhile(entry => entry.Index <= source.Known))
-                replay.Apply(entry);
-            LogPosition committed = Position(source.KnownTerm, source.Known);
-            load.SetRecord(committed, MemberRegistry.RecordName, Describe(source).ToByteArray());
+                replayer.Apply(entry);
+            LogPosition committed = ToLogPosition(source.KnownTerm, source.Known);
+            load.SetRecord(committed, MemberRegistry.RecordName, ToMemberList(source).ToByteArray());
             load.BeginUndecided(committed);
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
-                replay.Apply(entry);
+                replayer.Apply(entry);
             summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(MemberRegistry.RecordName))
             {
                 StoreBytesUsed = load.UsedBytes,
@@ -82,9 +82,9 @@ public static class EtcdTakeover
         long revision = 0;
         StoreRecovery.Found(options, [], load =>
         {
-            new DatabaseReader(snapshot.Database, load).Read(null, revisionBump);
-            RestoredState.Finish(load.Batch);
-            LogPosition first = Position(1, 1);
+            new EtcdDatabaseImporter(snapshot.Database, load).Import(null, revisionBump);
+            RestoredStateCleaner.RemoveOldClusterState(load.Batch);
+            LogPosition first = ToLogPosition(1, 1);
             load.BeginUndecided(first);
             revision = load.Revision;
             return (first, first.Term);
@@ -92,9 +92,9 @@ public static class EtcdTakeover
         return revision;
     }
 
-    internal static LogPosition Position(ulong term, ulong index) => new(new Term((long)term), new LogIndex((long)index));
+    internal static LogPosition ToLogPosition(ulong term, ulong index) => new(new Term((long)term), new LogIndex((long)index));
 
-    internal static MemberList Describe(EtcdDirectory source)
+    internal static MemberList ToMemberList(EtcdDirectory source)
     {
         MemberList list = new() { ClusterID = source.Log.ClusterId };
         foreach (EtcdMemberInfo member in source.Members.Members)

@@ -9,47 +9,57 @@ namespace RaftKv.Etcd.Telemetry;
 /// counts a write on every member that applies it.
 /// </summary>
 /// <param name="factory">Creates the metrics.</param>
-/// <param name="wrap">Wraps a metric in a <see cref="HotCounter"/>.</param>
-internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, HotCounter> wrap)
+/// <param name="wrap">Wraps a metric in a <see cref="StripedCounter"/>.</param>
+internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, StripedCounter> wrap)
 {
-    private readonly HotCounter _puts = wrap(factory.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
-    private readonly HotCounter _ranges = wrap(factory.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
-    private readonly HotCounter _legacyRanges = wrap(factory.CreateCounter("etcd_debugging_mvcc_range_total",
+    private readonly StripedCounter _puts = wrap(factory.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
+    private readonly StripedCounter _ranges = wrap(factory.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
+    private readonly StripedCounter _legacyRanges = wrap(factory.CreateCounter("etcd_debugging_mvcc_range_total",
         "Ranges, also within transactions (older metric name)."));
-    private readonly HotCounter _deletes = wrap(factory.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
-    private readonly HotCounter _transactions = wrap(factory.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
-    private readonly HotCounter _events = wrap(factory.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
-    private readonly HotCounter _renewals = wrap(factory.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
+    private readonly StripedCounter _deletes = wrap(
+        factory.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
+    private readonly StripedCounter _transactions = wrap(factory.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
+    private readonly StripedCounter _events = wrap(factory.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
+    private readonly StripedCounter _renewals = wrap(factory.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
     private readonly Gauge _putBytes = factory.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values that were put.");
-    private readonly Counter _promoted = factory.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
-    private readonly Counter _notPromoted = factory.CreateCounter("etcd_server_learner_promote_failures", "Refused promotions.", "Reason");
+    private readonly Counter _promotions = factory.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
+    private readonly Counter _promotionFailures = factory.CreateCounter("etcd_server_learner_promote_failures", "Refused promotions.", "Reason");
 
     private readonly Counter _streamFailures =
         factory.CreateCounter("etcd_network_server_stream_failures_total", "Streams that ended because of a server failure.", "API", "Type");
 
-    private readonly Histogram _requests =
-        Seconds(factory, "etcd_server_request_duration_seconds", "How long requests for keys and leases took.", 0.001, 14, "success", "type");
+    private readonly Histogram _requestDurations =
+        CreateSecondsHistogram(
+            factory, "etcd_server_request_duration_seconds", "How long requests for keys and leases took.", 0.001, 14, "success", "type");
 
-    private readonly Histogram _rangeTimes = Seconds(factory, "etcd_server_range_duration_seconds", "How long ranges took.", 0.0001, 20, "success");
-    private readonly Histogram _hashes = Seconds(factory, "etcd_mvcc_hash_duration_seconds", "How long hashing the store took.", 0.01, 15);
-    private readonly Histogram _revisionHashes = Seconds(factory, "etcd_mvcc_hash_rev_duration_seconds",
+    private readonly Histogram _rangeDurations = CreateSecondsHistogram(
+        factory, "etcd_server_range_duration_seconds", "How long ranges took.", 0.0001, 20, "success");
+    private readonly Histogram _hashDurations = CreateSecondsHistogram(
+        factory, "etcd_mvcc_hash_duration_seconds", "How long hashing the store took.", 0.01, 15);
+    private readonly Histogram _revisionHashDurations = CreateSecondsHistogram(factory, "etcd_mvcc_hash_rev_duration_seconds",
         "How long hashing the store up to a revision took.", 0.01, 15);
-    private readonly Histogram _snapshots = Seconds(factory, "etcd_disk_backend_snapshot_duration_seconds", "How long snapshots took.", 0.01, 17);
-    private readonly Histogram _defragments = Seconds(factory, "etcd_disk_backend_defrag_duration_seconds", "How long defrag took.", 0.1, 13);
+    private readonly Histogram _snapshotDurations = CreateSecondsHistogram(
+        factory, "etcd_disk_backend_snapshot_duration_seconds", "How long snapshots took.", 0.01, 17);
+    private readonly Histogram _defragmentDurations = CreateSecondsHistogram(
+        factory, "etcd_disk_backend_defrag_duration_seconds", "How long defrag took.", 0.1, 13);
 
-    public static Histogram Seconds(MetricFactory factory, string name, string help, double first, int count, params string[] labels) =>
-        factory.CreateHistogram(name, help, labels, new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(first, 2, count) });
+    public static Histogram CreateSecondsHistogram(
+        MetricFactory factory, string name, string help, double firstBucket, int bucketCount, params string[] labels) =>
+        factory.CreateHistogram(
+            name, help, labels, new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(firstBucket, 2, bucketCount) });
 
     /// <summary>Returns the callback for a method's status code and duration in seconds, or null if no metric needs them.</summary>
-    public Action<StatusCode, double>? CallbackFor(string method) => method switch
+    public Action<StatusCode, double>? CompletionCallbackFor(string method) => method switch
     {
-        "Range" => BySuccess(success => _rangeTimes.WithLabels(success)) + BySuccess(success => _requests.WithLabels(success, method)),
-        "Put" or "DeleteRange" or "Txn" or "Compact" or "LeaseGrant" or "LeaseRevoke" => BySuccess(success => _requests.WithLabels(success, method)),
-        "Hash" => (_, seconds) => _hashes.Observe(seconds),
-        "HashKV" => (_, seconds) => _revisionHashes.Observe(seconds),
-        "Snapshot" => (_, seconds) => _snapshots.Observe(seconds),
-        "Defragment" => (_, seconds) => _defragments.Observe(seconds),
-        "MemberPromote" => (code, _) => (code == StatusCode.OK ? _promoted : (ICounter)_notPromoted.WithLabels(code.ToString())).Inc(),
+        "Range" => ObserveBySuccess(success => _rangeDurations.WithLabels(success)) + ObserveBySuccess(
+            success => _requestDurations.WithLabels(success, method)),
+        "Put" or "DeleteRange" or "Txn" or "Compact" or "LeaseGrant" or "LeaseRevoke" => ObserveBySuccess(
+            success => _requestDurations.WithLabels(success, method)),
+        "Hash" => (_, seconds) => _hashDurations.Observe(seconds),
+        "HashKV" => (_, seconds) => _revisionHashDurations.Observe(seconds),
+        "Snapshot" => (_, seconds) => _snapshotDurations.Observe(seconds),
+        "Defragment" => (_, seconds) => _defragmentDurations.Observe(seconds),
+        "MemberPromote" => (code, _) => (code == StatusCode.OK ? _promotions : (ICounter)_promotionFailures.WithLabels(code.ToString())).Inc(),
         "Watch" => StreamFailureCounter("watch"),
         "LeaseKeepAlive" => StreamFailureCounter("lease-keepalive"),
         _ => null,
@@ -93,9 +103,9 @@ internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, Hot
         }
     }
 
-    private static Action<StatusCode, double> BySuccess(Func<string, IHistogram> labelled)
+    private static Action<StatusCode, double> ObserveBySuccess(Func<string, IHistogram> histogramFor)
     {
-        (IHistogram succeeded, IHistogram failed) = (labelled("true"), labelled("false"));
+        (IHistogram succeeded, IHistogram failed) = (histogramFor("true"), histogramFor("false"));
         return (code, seconds) => (code == StatusCode.OK ? succeeded : failed).Observe(seconds);
     }
 

@@ -7,15 +7,16 @@ namespace RaftKv.Etcd.Telemetry;
 /// <summary>The peer metrics, under the names that etcd dashboards use.</summary>
 internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
 {
-    private readonly Counter _sent = factory.CreateCounter("etcd_network_peer_sent_bytes_total", "Bytes sent to a member.", "To");
-    private readonly Counter _received = factory.CreateCounter("etcd_network_peer_received_bytes_total", "Bytes received from a member.", "From");
+    private readonly Counter _sentBytes = factory.CreateCounter("etcd_network_peer_sent_bytes_total", "Bytes sent to a member.", "To");
+    private readonly Counter _receivedBytes = factory.CreateCounter(
+        "etcd_network_peer_received_bytes_total", "Bytes received from a member.", "From");
     private readonly Counter _failures = factory.CreateCounter("etcd_network_peer_sent_failures_total", "Failures to send to a member.", "To");
-    private readonly Gauge _known = factory.CreateGauge("etcd_network_known_peers", "1 for each member.", "Local", "Remote");
+    private readonly Gauge _knownPeers = factory.CreateGauge("etcd_network_known_peers", "1 for each member.", "Local", "Remote");
 
-    private readonly Gauge _active =
+    private readonly Gauge _activePeers =
         factory.CreateGauge("etcd_network_active_peers", "1 for each peer that is reachable.", "Local", "Remote");
 
-    private readonly Counter _disconnected =
+    private readonly Counter _disconnects =
         factory.CreateCounter("etcd_network_disconnected_peers_total", "Disconnections from a peer.", "Local", "Remote");
 
     private readonly Histogram _roundTrips = factory.CreateHistogram(
@@ -23,24 +24,24 @@ internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
         new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(0.0001, 2, 16) });
 
     // Keyed by node ID. The etcd IDs are looked up at scrape time, because a new member learns them only after its first messages.
-    private readonly ConcurrentDictionary<long, Traffic> _traffic = [];
+    private readonly ConcurrentDictionary<long, PeerTrafficCounters> _traffic = [];
 
-    public static string NameOf(ulong member) => member.ToString("x", null);
+    public static string LabelOf(ulong member) => member.ToString("x", null);
 
-    public void RoundTrip(ulong member, TimeSpan elapsed) => _roundTrips.WithLabels(NameOf(member)).Observe(elapsed.TotalSeconds);
+    public void RecordRoundTrip(ulong member, TimeSpan elapsed) => _roundTrips.WithLabels(LabelOf(member)).Observe(elapsed.TotalSeconds);
 
-    public void Sent(long peer, long bytes) => Interlocked.Add(ref TrafficOf(peer).Sent, bytes);
+    public void RecordSent(long peer, long bytes) => Interlocked.Add(ref TrafficOf(peer).SentBytes, bytes);
 
-    public void Received(long peer, long bytes)
+    public void RecordReceived(long peer, long bytes)
     {
-        Traffic traffic = TrafficOf(peer);
-        Interlocked.Add(ref traffic.Received, bytes);
+        PeerTrafficCounters traffic = TrafficOf(peer);
+        Interlocked.Add(ref traffic.ReceivedBytes, bytes);
         Volatile.Write(ref traffic.Active, 1);
     }
 
-    public void Failed(long peer)
+    public void RecordFailure(long peer)
     {
-        Traffic traffic = TrafficOf(peer);
+        PeerTrafficCounters traffic = TrafficOf(peer);
         Interlocked.Increment(ref traffic.Failures);
         Interlocked.Add(ref traffic.Disconnects, Interlocked.Exchange(ref traffic.Active, 0));
     }
@@ -48,38 +49,39 @@ internal sealed class PeerMetrics(MetricFactory factory, MemberRegistry members)
     /// <summary>Updates the metrics. A member's series exist from when it is added until it is removed, so that its counters begin at zero.</summary>
     public void Publish()
     {
-        string local = NameOf(members.LocalId);
-        Dictionary<string, long> current = members.List().ToDictionary(member => NameOf(member.ID), member => EtcdIds.Node(member.ID).Value);
-        foreach ((string name, long node) in current)
+        string localLabel = LabelOf(members.LocalId);
+        Dictionary<string, long> nodeIdsByLabel = members.List().ToDictionary(member => LabelOf(member.ID), member => EtcdIds.Node(member.ID).Value);
+        foreach ((string name, long node) in nodeIdsByLabel)
         {
-            _known.WithLabels(local, name).Set(1);
-            if (name == local)
+            _knownPeers.WithLabels(localLabel, name).Set(1);
+            if (name == localLabel)
                 continue;
-            Traffic traffic = TrafficOf(node);
-            _sent.WithLabels(name).IncTo(traffic.Sent);
-            _received.WithLabels(name).IncTo(traffic.Received);
+            PeerTrafficCounters traffic = TrafficOf(node);
+            _sentBytes.WithLabels(name).IncTo(traffic.SentBytes);
+            _receivedBytes.WithLabels(name).IncTo(traffic.ReceivedBytes);
             _failures.WithLabels(name).IncTo(traffic.Failures);
-            _disconnected.WithLabels(local, name).IncTo(traffic.Disconnects);
-            _active.WithLabels(local, name).Set(traffic.Active);
+            _disconnects.WithLabels(localLabel, name).IncTo(traffic.Disconnects);
+            _activePeers.WithLabels(localLabel, name).Set(traffic.Active);
             _roundTrips.WithLabels(name);
         }
-        foreach (string[] staleLabels in _known.GetAllLabelValues().Where(labels => labels[0] != local || !current.ContainsKey(labels[1])).ToArray())
+        foreach (string[] staleLabels in _knownPeers.GetAllLabelValues().Where(
+            labels => labels[0] != localLabel || !nodeIdsByLabel.ContainsKey(labels[1])).ToArray())
         {
-            _known.RemoveLabelled(staleLabels);
-            _active.RemoveLabelled(staleLabels);
-            _disconnected.RemoveLabelled(staleLabels);
-            foreach (Counter counter in (Counter[])[_sent, _received, _failures])
+            _knownPeers.RemoveLabelled(staleLabels);
+            _activePeers.RemoveLabelled(staleLabels);
+            _disconnects.RemoveLabelled(staleLabels);
+            foreach (Counter counter in (Counter[])[_sentBytes, _receivedBytes, _failures])
                 counter.RemoveLabelled(staleLabels[1]);
             _roundTrips.RemoveLabelled(staleLabels[1]);
         }
     }
 
-    private Traffic TrafficOf(long peer) => _traffic.GetOrAdd(peer, static _ => new Traffic());
+    private PeerTrafficCounters TrafficOf(long peer) => _traffic.GetOrAdd(peer, static _ => new PeerTrafficCounters());
 
-    private sealed class Traffic
+    private sealed class PeerTrafficCounters
     {
-        public long Sent;
-        public long Received;
+        public long SentBytes;
+        public long ReceivedBytes;
         public long Failures;
         public long Disconnects;
         public int Active;

@@ -10,7 +10,7 @@ internal static class ProcessMetrics
     private const string ProcFdPath = "/proc/self/fd";
     private const string ProcLimitsPath = "/proc/self/limits";
 
-    public static void Add(MetricFactory factory, CollectorRegistry registry)
+    public static void Register(MetricFactory factory, CollectorRegistry registry)
     {
         Gauge resident = factory.CreateGauge("process_resident_memory_bytes", "Resident memory size in bytes.");
         Gauge @virtual = factory.CreateGauge("process_virtual_memory_bytes", "Virtual memory size in bytes.");
@@ -29,18 +29,18 @@ internal static class ProcessMetrics
             start.Set(new DateTimeOffset(self.StartTime).ToUnixTimeMilliseconds() / 1000.0);
             if (!Directory.Exists(ProcFdPath))
                 return;
-            int open = Directory.EnumerateFileSystemEntries(ProcFdPath).Count();
-            files.Set(open);
-            used.Set(open);
-            filesMax.Set(FilesMax());
-            limit.Set(FilesMax());
+            int openFileCount = Directory.EnumerateFileSystemEntries(ProcFdPath).Count();
+            files.Set(openFileCount);
+            used.Set(openFileCount);
+            filesMax.Set(ReadOpenFileLimit());
+            limit.Set(ReadOpenFileLimit());
         });
     }
 
-    private static double FilesMax()
+    private static double ReadOpenFileLimit()
     {
         string? line = File.ReadLines(ProcLimitsPath).FirstOrDefault(limit => limit.StartsWith("Max open files", StringComparison.Ordinal));
-        string? soft = line?.Split(' ', StringSplitOptions.RemoveEmptyEntries).ElementAtOrDefault(3);
-        return double.TryParse(soft, CultureInfo.InvariantCulture, out double files) ? files : 0;
+        string? softLimit = line?.Split(' ', StringSplitOptions.RemoveEmptyEntries).ElementAtOrDefault(3);
+        return double.TryParse(softLimit, CultureInfo.InvariantCulture, out double files) ? files : 0;
     }
 }

@@ -16,7 +16,7 @@ internal sealed class ServerMetrics : IDisposable
     private readonly MetricFactory _factory;
     private readonly KeyValueStore _store;
     private readonly MemberRegistry _members;
-    private readonly Gauge _keys;
+    private readonly Gauge _keyCount;
     private readonly Gauge _alarms;
     private readonly MeterListener _listener = new();
 
@@ -28,18 +28,18 @@ internal sealed class ServerMetrics : IDisposable
     {
         (_factory, _store, _members) = (factory, store, members);
         long node = store.Status.NodeId.Value;
-        AddState();
-        AddStore(api.QuotaBytes);
-        AddLeases();
-        AddLog();
-        AddPeers(peers);
-        _keys = factory.CreateGauge("etcd_debugging_mvcc_keys_total", "The number of keys.");
+        AddRaftMetrics();
+        AddStoreMetrics(api.QuotaBytes);
+        AddLeaseMetrics();
+        AddLogMetrics();
+        AddPeerMetrics(peers);
+        _keyCount = factory.CreateGauge("etcd_debugging_mvcc_keys_total", "The number of keys.");
         _alarms = factory.CreateGauge("etcd_debugging_server_alarms", "1 for each active alarm.", "alarm_type", "server_id");
         AddGauge(
             "etcd_debugging_auth_revision", "How often users and roles were changed.", status => status.Fault is null ? users.Current.Revision : 0);
         AddInfoGauge("etcd_server_version", "server_version", () => api.Version);
         AddInfoGauge("etcd_cluster_version", "cluster_version", () => api.ReportedVersion.ToString(2));
-        AddInfoGauge("etcd_server_id", "server_id", () => PeerMetrics.NameOf(members.LocalId));
+        AddInfoGauge("etcd_server_id", "server_id", () => PeerMetrics.LabelOf(members.LocalId));
         _listener.InstrumentPublished = (instrument, listener) =>
         {
             // Listen only to this store's instruments, because other stores may run in the same process.
@@ -66,21 +66,21 @@ internal sealed class ServerMetrics : IDisposable
         if (status is not { Fault: null, IsRebuilding: false })
             return;
         string[][] active = [.. _store.Alarms.Current
-            .Select(alarm => new[] { alarm.Kind.ToString().ToUpperInvariant(), PeerMetrics.NameOf(_members.IdOf(alarm.Member)) })];
+            .Select(alarm => new[] { alarm.Kind.ToString().ToUpperInvariant(), PeerMetrics.LabelOf(_members.IdOf(alarm.Member)) })];
         foreach (string[] alarm in _alarms.GetAllLabelValues().Concat(active).ToArray())
             _alarms.WithLabels(alarm).Set(active.Any(alarm.SequenceEqual) ? 1 : 0);
         try
         {
-            _keys.Set(await _store.CountAsync(KeyRange.All, LocalRead, cancellationToken).ConfigureAwait(false));
+            _keyCount.Set(await _store.CountAsync(KeyRange.All, LocalRead, cancellationToken).ConfigureAwait(false));
         }
         catch (RaftKvException)
         {
             // Continue without the key count, because the other metrics are needed most when the store cannot be read.
-            _keys.Set(double.NaN);
+            _keyCount.Set(double.NaN);
         }
     }
 
-    private void AddState()
+    private void AddRaftMetrics()
     {
         AddGauge("etcd_server_has_leader", "Whether the member knows a leader.", status => status.Leader is null ? 0 : 1);
         AddGauge("etcd_server_is_leader", "Whether the member is the leader.", status => status.Role == Raft.Role.Leader ? 1 : 0);
@@ -91,16 +91,16 @@ internal sealed class ServerMetrics : IDisposable
         _handlers["raftkv.proposals.pending"] = (value, _, _) => pending.Set(value);
         Counter failed = _factory.CreateCounter("etcd_server_proposals_failed_total", "Writes that failed.");
         _handlers["raftkv.proposals"] = (value, outcome, _) => failed.Inc(outcome == "applied" ? 0 : value);
-        Counter reads = _factory.CreateCounter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed.");
-        _handlers["raftkv.reads"] = (value, outcome, _) => reads.Inc(outcome == "confirmed" ? 0 : value);
-        Counter slow = _factory.CreateCounter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited half a second or more.");
-        _handlers["raftkv.read.duration"] = (value, _, _) => slow.Inc(value < SlowReadSeconds ? 0 : 1);
-        Counter leaders = _factory.CreateCounter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
-        leaders.Inc(_store.Leader is null ? 0 : 1);
-        _handlers["raftkv.leader.changes"] = (value, _, _) => leaders.Inc(value);
+        Counter failedReads = _factory.CreateCounter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed.");
+        _handlers["raftkv.reads"] = (value, outcome, _) => failedReads.Inc(outcome == "confirmed" ? 0 : value);
+        Counter slowReads = _factory.CreateCounter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited half a second or more.");
+        _handlers["raftkv.read.duration"] = (value, _, _) => slowReads.Inc(value < SlowReadSeconds ? 0 : 1);
+        Counter leaderChanges = _factory.CreateCounter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
+        leaderChanges.Inc(_store.Leader is null ? 0 : 1);
+        _handlers["raftkv.leader.changes"] = (value, _, _) => leaderChanges.Inc(value);
     }
 
-    private void AddStore(long quota)
+    private void AddStoreMetrics(long quota)
     {
         AddGauge("etcd_server_quota_backend_bytes", "The store's quota.", _ => quota);
         AddGauge("etcd_mvcc_db_total_size_in_bytes", "The size of the store's file.", status => status.StoreBytes);
@@ -120,19 +120,19 @@ internal sealed class ServerMetrics : IDisposable
             AddGauge("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus!.Failure is null ? 0 : 1);
         }
         AddGauge("etcd_disk_defrag_inflight", "Always 0: space is reclaimed in the background.", _ => 0);
-        Histogram commits = Durations("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");
+        Histogram commits = CreateDurationHistogram("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");
         _handlers["raftkv.apply.duration"] = (value, _, _) => commits.Observe(value);
     }
 
-    private void AddLeases()
+    private void AddLeaseMetrics()
     {
         Counter granted = _factory.CreateCounter("etcd_debugging_lease_granted_total", "Leases that were granted.");
-        Histogram times = OperationMetrics.Seconds(_factory, "etcd_debugging_lease_ttl_total",
+        Histogram leaseTtls = OperationMetrics.CreateSecondsHistogram(_factory, "etcd_debugging_lease_ttl_total",
             "The time to live of granted leases, in seconds.", 1, 24);
         _handlers["raftkv.lease.granted"] = (value, _, _) =>
         {
             granted.Inc();
-            times.Observe(value);
+            leaseTtls.Observe(value);
         };
         Counter ended = _factory.CreateCounter("etcd_debugging_lease_revoked_total", "Leases that were revoked or expired.");
         _handlers["raftkv.lease.ended"] = (value, _, _) => ended.Inc(value);
@@ -141,10 +141,10 @@ internal sealed class ServerMetrics : IDisposable
         _handlers["raftkv.lease.expired"] = (value, _, _) => expired.IncTo(value);
     }
 
-    private void AddLog()
+    private void AddLogMetrics()
     {
-        Histogram flushes = Durations("etcd_disk_wal_fsync_duration_seconds", "How long a write of the log with its flush took.");
-        Histogram writes = Durations("etcd_disk_wal_write_duration_seconds", "How long a write of the log took, including its flush.");
+        Histogram flushes = CreateDurationHistogram("etcd_disk_wal_fsync_duration_seconds", "How long a write of the log with its flush took.");
+        Histogram writes = CreateDurationHistogram("etcd_disk_wal_write_duration_seconds", "How long a write of the log took, including its flush.");
         _handlers["raftkv.log.write.duration"] = (value, _, _) =>
         {
             flushes.Observe(value);
@@ -154,11 +154,11 @@ internal sealed class ServerMetrics : IDisposable
         _handlers["raftkv.log.write.size"] = (value, _, _) => bytes.Inc(value);
     }
 
-    private void AddPeers(PeerMetrics peers)
+    private void AddPeerMetrics(PeerMetrics peers)
     {
-        _handlers["raftkv.peer.sent"] = (value, _, peer) => peers.Sent(peer, (long)value);
-        _handlers["raftkv.peer.received"] = (value, _, peer) => peers.Received(peer, (long)value);
-        _handlers["raftkv.peer.drops"] = (_, _, peer) => peers.Failed(peer);
+        _handlers["raftkv.peer.sent"] = (value, _, peer) => peers.RecordSent(peer, (long)value);
+        _handlers["raftkv.peer.received"] = (value, _, peer) => peers.RecordReceived(peer, (long)value);
+        _handlers["raftkv.peer.drops"] = (_, _, peer) => peers.RecordFailure(peer);
         Counter received = _factory.CreateCounter("etcd_network_snapshot_receive_success", "Snapshots received from another member.", "From");
         Counter failed = _factory.CreateCounter("etcd_network_snapshot_receive_failures", "Snapshots that could not be received.", "From");
         long[] counts = [0, 0];
@@ -201,5 +201,5 @@ internal sealed class ServerMetrics : IDisposable
         ((Action<double, string, long>)handler)(value, outcome, peer);
     }
 
-    private Histogram Durations(string name, string help) => OperationMetrics.Seconds(_factory, name, help, 0.001, 14);
+    private Histogram CreateDurationHistogram(string name, string help) => OperationMetrics.CreateSecondsHistogram(_factory, name, help, 0.001, 14);
 }

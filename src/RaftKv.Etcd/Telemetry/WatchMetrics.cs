@@ -8,7 +8,7 @@ internal sealed class WatchMetrics(MetricFactory factory)
 {
     private readonly Gauge _streams = factory.CreateGauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.");
     private readonly Gauge _watches = factory.CreateGauge("etcd_debugging_mvcc_watcher_total", "Active watches.");
-    private readonly Gauge _slow = factory.CreateGauge("etcd_debugging_mvcc_slow_watcher_total", "Watches on streams that are behind.");
+    private readonly Gauge _slowWatches = factory.CreateGauge("etcd_debugging_mvcc_slow_watcher_total", "Watches on streams that are behind.");
     private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _openStreams = [];
 
     /// <summary>Registers a stream's callback, which reports the stream's state at scrape time.</summary>
@@ -22,6 +22,6 @@ internal sealed class WatchMetrics(MetricFactory factory)
         (int Watches, bool IsSlow)[] streams = [.. _openStreams.Keys.Select(getStats => getStats())];
         _streams.Set(streams.Length);
         _watches.Set(streams.Sum(stream => stream.Watches));
-        _slow.Set(streams.Sum(stream => stream.IsSlow ? stream.Watches : 0));
+        _slowWatches.Set(streams.Sum(stream => stream.IsSlow ? stream.Watches : 0));
     }
 }

@@ -11,18 +11,18 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Checks the permissions of a call's user. While authentication is disabled, only confidential keys are protected.</summary>
-internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, ConfidentialAccess confidential, IOptions<EtcdApiOptions> options)
+internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, ConfidentialKeyGuard confidential, IOptions<EtcdApiOptions> options)
 {
-    private const string Bearer = "Bearer ";
+    private const string BearerPrefix = "Bearer ";
 
     // The user who opened a stream, captured when the stream was admitted. Checks use it instead of the call's credentials.
     private User? _pinnedUser;
 
     /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>
-    public object Version => auth.Current;
+    public object AuthVersion => auth.Current;
 
-    /// <summary>The name of the user that <see cref="Pin"/> captured, even if that user has been deleted since.</summary>
-    public string? PinnedName => _pinnedUser?.Name.ToStringUtf8();
+    /// <summary>The name of the user that <see cref="PinUser"/> captured, even if that user has been deleted since.</summary>
+    public string? PinnedUserName => _pinnedUser?.Name.ToStringUtf8();
 
     /// <summary>Whether authentication is enabled.</summary>
     public bool IsAuthEnabled => auth.Current.Enabled;
@@ -40,17 +40,17 @@ internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, Confi
     {
         AuthData data = auth.Current;
         if (data.Enabled && !Authenticate(data, context).Roles.Contains(AuthStore.Root))
-            throw EtcdStatus.PermissionDenied.Error();
+            throw EtcdErrorStatus.PermissionDenied.ToException();
     }
 
     /// <summary>Requires a permission for a range of keys.</summary>
-    public void Require(ServerCallContext context, Kind permission, ByteString key, ByteString rangeEnd)
+    public void RequirePermission(ServerCallContext context, Kind permission, ByteString key, ByteString rangeEnd)
     {
         AuthData data = auth.Current;
         if (!data.Enabled)
-            confidential.Require(context, key, rangeEnd);
-        else if (!Permissions.Allow(data, Authenticate(data, context), permission, key, rangeEnd))
-            throw EtcdStatus.PermissionDenied.Error();
+            confidential.RequireAccess(context, key, rangeEnd);
+        else if (!KeyPermissionChecker.IsAllowed(data, Authenticate(data, context), permission, key, rangeEnd))
+            throw EtcdErrorStatus.PermissionDenied.ToException();
     }
 
     /// <summary>Whether the caller is root, is the given user, or has the given role. Always true while authentication is disabled.</summary>
@@ -67,10 +67,10 @@ internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, Confi
     /// Returns the checks for the rest of a stream. They fail once its user is deleted, has a new password or lacks the permission. As in etcd, they
     /// do not fail because the stream's token has expired.
     /// </summary>
-    public AccessChecker Pin(ServerCallContext context) => new(auth, tokens, confidential, options) { _pinnedUser = Identify(context) };
+    public AccessChecker PinUser(ServerCallContext context) => new(auth, tokens, confidential, options) { _pinnedUser = FindUser(context) };
 
     /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
-    public User? Identify(ServerCallContext context)
+    public User? FindUser(ServerCallContext context)
     {
         try
         {
@@ -85,10 +85,10 @@ internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, Confi
     /// <summary>Whether a call was rejected only because its token has expired.</summary>
     public bool HasExpiredToken(ServerCallContext context) => TokenOf(context) is { } token && tokens.HasExpired(auth.Current, token);
 
-    private static string? TokenOf(ServerCallContext context) => (context.Header("token") ?? context.Header("authorization")) switch
+    private static string? TokenOf(ServerCallContext context) => (context.GetHeader("token") ?? context.GetHeader("authorization")) switch
     {
         null or "" => null,
-        var token => token.StartsWith(Bearer, StringComparison.Ordinal) ? token[Bearer.Length..] : token,
+        var token => token.StartsWith(BearerPrefix, StringComparison.Ordinal) ? token[BearerPrefix.Length..] : token,
     };
 
     private User Authenticate(AuthData data, ServerCallContext context)
@@ -96,19 +96,20 @@ internal sealed class AccessChecker(AuthStore auth, ITokenProvider tokens, Confi
         if (_pinnedUser is not null)
         {
             return data.Users.FirstOrDefault(user => user.Name == _pinnedUser.Name && user.Password == _pinnedUser.Password)
-                ?? throw EtcdStatus.InvalidToken.Error();
+                ?? throw EtcdErrorStatus.InvalidToken.ToException();
         }
         if (TokenOf(context) is { } token)
         {
-            string name = tokens.Read(data, token) ?? throw EtcdStatus.InvalidToken.Error();
-            return AuthStore.FindUser(data, name) ?? throw EtcdStatus.InvalidToken.Error();
+            string name = tokens.ResolveUser(data, token) ?? throw EtcdErrorStatus.InvalidToken.ToException();
+            return AuthStore.FindUser(data, name) ?? throw EtcdErrorStatus.InvalidToken.ToException();
         }
         // Fall back to the common name of the client's certificate. This applies only to gRPC, not to the JSON gateway.
-        if (options.Value.TakesUsersFromCertificates && context.Header(GatewayContext.GatewayMarkerKey) is null
-            && context.Http().Connection.ClientCertificate?.GetNameInfo(X509NameType.SimpleName, forIssuer: false) is { Length: > 0 } commonName)
+        if (options.Value.TakesUsersFromCertificates && context.GetHeader(GatewayCallContext.GatewayMarkerKey) is null
+            && context.ResolveHttpContext()
+                .Connection.ClientCertificate?.GetNameInfo(X509NameType.SimpleName, forIssuer: false) is { Length: > 0 } commonName)
         {
-            return AuthStore.FindUser(data, commonName) ?? throw EtcdStatus.PermissionDenied.Error();
+            return AuthStore.FindUser(data, commonName) ?? throw EtcdErrorStatus.PermissionDenied.ToException();
         }
-        throw EtcdStatus.UserEmpty.Error();
+        throw EtcdErrorStatus.UserEmpty.ToException();
     }
 }

@@ -18,7 +18,7 @@ internal sealed class AuthStore(KeyValueStore store)
 
     private const int SecretBytes = 32;
 
-    private readonly CachedRecord<AuthData> _record = new(store.Records, RecordName, Read) { NeedsOpenStore = true };
+    private readonly CachedRecord<AuthData> _record = new(store.Records, RecordName, Parse) { NeedsOpenStore = true };
 
     /// <summary>This member's local state.</summary>
     public AuthData Current => _record.Value;
@@ -29,7 +29,7 @@ internal sealed class AuthStore(KeyValueStore store)
     public Task ChangeAsync(Action<AuthData> change, CancellationToken cancellationToken) => _record.ChangeAsync(
         bytes =>
         {
-            AuthData changed = Read(bytes);
+            AuthData changed = Parse(bytes);
             AuthData before = changed.Clone();
             change(changed);
             // An empty secret would let anyone forge tokens. So an imported state gets a secret even if nothing else changed.
@@ -50,5 +50,5 @@ internal sealed class AuthStore(KeyValueStore store)
     public static Role? FindRole(AuthData data, string name) => data.Roles.FirstOrDefault(role => role.Name.ToStringUtf8() == name);
 
     /// <summary>Parses the record. A missing record yields a state without users or roles.</summary>
-    public static AuthData Read(ReadOnlyMemory<byte> bytes) => bytes.IsEmpty ? new AuthData { Revision = 1 } : AuthData.Parser.ParseFrom(bytes.Span);
+    public static AuthData Parse(ReadOnlyMemory<byte> bytes) => bytes.IsEmpty ? new AuthData { Revision = 1 } : AuthData.Parser.ParseFrom(bytes.Span);
 }

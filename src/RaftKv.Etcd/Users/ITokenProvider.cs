@@ -9,8 +9,8 @@ internal interface ITokenProvider
     string Issue(AuthData data, string user);
 
     /// <summary>Returns the token's user, or null if the token is invalid or expired.</summary>
-    string? Read(AuthData data, string token);
+    string? ResolveUser(AuthData data, string token);
 
-    /// <summary>Whether a token that <see cref="Read"/> rejects is authentic, and has merely expired.</summary>
+    /// <summary>Whether a token that <see cref="ResolveUser"/> rejects is authentic, and has merely expired.</summary>
     bool HasExpired(AuthData data, string token);
 }

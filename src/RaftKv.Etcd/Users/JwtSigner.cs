@@ -19,12 +19,12 @@ internal sealed class JwtSigner
             [_, _, '2', '5', '6'] => HashAlgorithmName.SHA256,
             [_, _, '3', '8', '4'] => HashAlgorithmName.SHA384,
             [_, _, '5', '1', '2'] => HashAlgorithmName.SHA512,
-            _ => throw Unknown(Method),
+            _ => throw UnknownMethodError(Method),
         };
         string keyFile = options.PrivateKeyFile ?? options.PublicKeyFile ?? throw new CryptographicException("neither priv-key nor pub-key is given");
         string publicFile = options.PublicKeyFile ?? keyFile;
-        bool signs = options.PrivateKeyFile is not null;
-        SecretFile.Require(signs ? "priv-key" : "pub-key", keyFile);
+        bool canSign = options.PrivateKeyFile is not null;
+        SecretFileValidator.RequireExists(canSign ? "priv-key" : "pub-key", keyFile);
         switch (Method[..2])
         {
             case "HS":
@@ -33,20 +33,20 @@ internal sealed class JwtSigner
                 _verify = (data, signature) => CryptographicOperations.FixedTimeEquals(Hmac(hash, secret, data), signature);
                 break;
             case "ES":
-                ECDsa curve = ReadKey(ECDsa.Create(), keyFile);
-                ECDsa publicCurve = ReadKey(ECDsa.Create(), SecretFile.Require("pub-key", publicFile));
-                _sign = signs ? data => curve.SignData(data, hash) : null;
-                _verify = (data, signature) => publicCurve.VerifyData(data, signature, hash);
+                ECDsa ecKey = ReadKey(ECDsa.Create(), keyFile);
+                ECDsa ecPublicKey = ReadKey(ECDsa.Create(), SecretFileValidator.RequireExists("pub-key", publicFile));
+                _sign = canSign ? data => ecKey.SignData(data, hash) : null;
+                _verify = (data, signature) => ecPublicKey.VerifyData(data, signature, hash);
                 break;
             case "RS" or "PS":
                 RSASignaturePadding padding = Method[0] == 'P' ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1;
                 RSA key = ReadKey(RSA.Create(), keyFile);
-                RSA publicKey = ReadKey(RSA.Create(), SecretFile.Require("pub-key", publicFile));
-                _sign = signs ? data => key.SignData(data, hash, padding) : null;
+                RSA publicKey = ReadKey(RSA.Create(), SecretFileValidator.RequireExists("pub-key", publicFile));
+                _sign = canSign ? data => key.SignData(data, hash, padding) : null;
                 _verify = (data, signature) => publicKey.VerifyData(data, signature, hash, padding);
                 break;
             default:
-                throw Unknown(Method);
+                throw UnknownMethodError(Method);
         }
     }
 
@@ -85,7 +85,7 @@ internal sealed class JwtSigner
         return mac.GetHashAndReset();
     }
 
-    private static CryptographicException Unknown(string method) => new(method == "EdDSA"
+    private static CryptographicException UnknownMethodError(string method) => new(method == "EdDSA"
         ? "the sign-method EdDSA is not supported, because .NET has no Ed25519; use ES256 with a new key; clients must then log in again"
         : $"there is no sign-method {method}; write RS, PS, ES or HS with 256, 384 or 512, such as RS256");
 }

@@ -26,43 +26,44 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
             ["revision"] = data.Revision,
             ["username"] = user,
         };
-        string signed = $"{Encode(header)}.{Encode(claims)}";
-        byte[] signature = _signer.Sign(Encoding.ASCII.GetBytes(signed)) ?? throw EtcdStatus.InvalidToken.Error();
-        return $"{signed}.{Base64Url.EncodeToString(signature)}";
+        string signingInput = $"{Encode(header)}.{Encode(claims)}";
+        byte[] signature = _signer.Sign(Encoding.ASCII.GetBytes(signingInput)) ?? throw EtcdErrorStatus.InvalidToken.ToException();
+        return $"{signingInput}.{Base64Url.EncodeToString(signature)}";
     }
 
-    public string? Read(AuthData data, string token)
+    public string? ResolveUser(AuthData data, string token)
     {
         using JsonDocument? document = VerifyAndParse(token);
         if (document?.RootElement is not { ValueKind: JsonValueKind.Object } claims)
             return null;
         long now = time.GetUtcNow().ToUnixTimeSeconds();
         // A non-numeric claim is NaN, which fails every comparison.
-        bool isValidNow = (Number(claims, "exp") ?? double.PositiveInfinity) > now && Math.Floor(Number(claims, "nbf") ?? now) <= now;
-        if (!isValidNow || Number(claims, "revision") is not (>= 0 and var revision)
+        bool isValidNow = (NumericClaim(claims, "exp") ?? double.PositiveInfinity) > now && Math.Floor(NumericClaim(claims, "nbf") ?? now) <= now;
+        if (!isValidNow || NumericClaim(claims, "revision") is not (>= 0 and var revision)
             || !claims.TryGetProperty("username", out JsonElement user) || user.ValueKind != JsonValueKind.String)
             return null;
         // If users or roles changed after the token was issued, this error makes the client log in again.
-        return revision < data.Revision ? throw EtcdStatus.AuthRevisionOld.Error() : user.GetString();
+        return revision < data.Revision ? throw EtcdErrorStatus.AuthRevisionOld.ToException() : user.GetString();
     }
 
     public bool HasExpired(AuthData data, string token)
     {
         using JsonDocument? document = VerifyAndParse(token);
-        return document?.RootElement is { ValueKind: JsonValueKind.Object } claims && Number(claims, "exp") <= time.GetUtcNow().ToUnixTimeSeconds();
+        return document?.RootElement is { ValueKind: JsonValueKind.Object } claims
+            && NumericClaim(claims, "exp") <= time.GetUtcNow().ToUnixTimeSeconds();
     }
 
     // Returns the token's claims, or null if its signature is invalid.
     private JsonDocument? VerifyAndParse(string token)
     {
-        if (token.Split('.') is not [var head, var claims, var signature])
+        if (token.Split('.') is not [var encodedHeader, var claims, var signature])
             return null;
         try
         {
             // Verify the signature before parsing anything. Always use the configured algorithm, never the one in the token's header.
-            if (!_signer.Verify(Encoding.ASCII.GetBytes($"{head}.{claims}"), Base64Url.DecodeFromChars(signature)))
+            if (!_signer.Verify(Encoding.ASCII.GetBytes($"{encodedHeader}.{claims}"), Base64Url.DecodeFromChars(signature)))
                 return null;
-            using JsonDocument header = JsonDocument.Parse(Base64Url.DecodeFromChars(head));
+            using JsonDocument header = JsonDocument.Parse(Base64Url.DecodeFromChars(encodedHeader));
             return header.RootElement.TryGetProperty("alg", out JsonElement method) && method.ValueEquals(_signer.Method)
                 ? JsonDocument.Parse(Base64Url.DecodeFromChars(claims))
                 : null;
@@ -74,7 +75,7 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
     }
 
     // Returns null for a missing claim, and NaN for a non-numeric one.
-    private static double? Number(JsonElement claims, string name) => !claims.TryGetProperty(name, out JsonElement claim)
+    private static double? NumericClaim(JsonElement claims, string name) => !claims.TryGetProperty(name, out JsonElement claim)
         ? null
         : claim.ValueKind == JsonValueKind.Number && claim.TryGetDouble(out double number) ? number : double.NaN;
 

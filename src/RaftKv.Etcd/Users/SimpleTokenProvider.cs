@@ -19,20 +19,20 @@ internal sealed class SimpleTokenProvider(TimeSpan timeToLive, TimeProvider time
 
     public string Issue(AuthData data, string user)
     {
-        Token token = new() { User = user, IssuedAt = time.GetUtcNow().ToUnixTimeMilliseconds(), Stamp = Stamp(data, user) };
+        Token token = new() { User = user, IssuedAt = time.GetUtcNow().ToUnixTimeMilliseconds(), Stamp = PasswordStamp(data, user) };
         byte[] body = token.ToByteArray();
         return $"{Base64Url.EncodeToString(body)}.{Base64Url.EncodeToString(Sign(data, body))}";
     }
 
-    public string? Read(AuthData data, string token)
+    public string? ResolveUser(AuthData data, string token)
     {
         if (VerifyAndParse(data, token) is not { } parsed || IsRevoked(data, parsed))
             return null;
         DateTimeOffset now = time.GetUtcNow();
-        DateTimeOffset last = _lastUsedAt.TryGetValue(token, out DateTimeOffset used)
+        DateTimeOffset lastUsedAt = _lastUsedAt.TryGetValue(token, out DateTimeOffset used)
             ? used
             : DateTimeOffset.FromUnixTimeMilliseconds(parsed.IssuedAt);
-        if (now - last > timeToLive)
+        if (now - lastUsedAt > timeToLive)
         {
             _lastUsedAt.TryRemove(token, out _);
             return null;
@@ -47,7 +47,7 @@ internal sealed class SimpleTokenProvider(TimeSpan timeToLive, TimeProvider time
     public bool HasExpired(AuthData data, string token) => VerifyAndParse(data, token) is { } parsed && !IsRevoked(data, parsed);
 
     private static bool IsRevoked(AuthData data, Token token) =>
-        AuthStore.FindUser(data, token.User) is null || token.Stamp != Stamp(data, token.User);
+        AuthStore.FindUser(data, token.User) is null || token.Stamp != PasswordStamp(data, token.User);
 
     private static Token? VerifyAndParse(AuthData data, string token)
     {
@@ -71,6 +71,6 @@ internal sealed class SimpleTokenProvider(TimeSpan timeToLive, TimeProvider time
     private static byte[] Sign(AuthData data, byte[] body) => HMACSHA256.HashData(data.Secret.Span, body);
 
     // The stamp changes with the password, which invalidates the user's tokens.
-    private static ByteString Stamp(AuthData data, string user) =>
+    private static ByteString PasswordStamp(AuthData data, string user) =>
         AuthStore.FindUser(data, user) is { } found ? ByteString.CopyFrom(SHA256.HashData(found.Password.Span), 0, 8) : ByteString.Empty;
 }

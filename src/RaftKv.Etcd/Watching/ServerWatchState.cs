@@ -3,9 +3,9 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Watching;
 
 /// <summary>A watch's permission, and its options for progress notifications and fragments.</summary>
-internal sealed class ServerWatchState(WatchCreateRequest request, WatchPermission permission)
+internal sealed class ServerWatchState(WatchCreateRequest request, WatchPermissionChecker permission)
 {
-    public WatchPermission Permission => permission;
+    public WatchPermissionChecker Permission => permission;
 
     public bool WantsProgress { get; } = request.ProgressNotify;
 

@@ -18,8 +18,8 @@ namespace RaftKv.Etcd.Watching;
 /// <param name="fragmentBytes">The size above which a response is split, if its watch accepts fragments.</param>
 /// <param name="permissionOf">Creates the permission check of a watch. A denied watch does not end its stream.</param>
 internal sealed class ServerWatchStream(
-    KeyValueStore store, ResponseHeaderFactory headers, IServerStreamWriter<WatchResponse> responses, WatchMemory memory, int fragmentBytes,
-    Func<WatchCreateRequest, WatchPermission> permissionOf) : IDisposable
+    KeyValueStore store, ResponseHeaderFactory headers, IServerStreamWriter<WatchResponse> responses, WatchMemoryLimiter memory, int fragmentBytes,
+    Func<WatchCreateRequest, WatchPermissionChecker> permissionOf) : IDisposable
 {
     // Buffered responses are flushed when they exceed this size.
     private const int UnsentBytesMax = 64 * 1024;
@@ -27,22 +27,22 @@ internal sealed class ServerWatchStream(
     // Limits a turn, so that a steady flow of events cannot starve the client's requests.
     private const int NotificationsPerPass = 1024;
 
-    private const long AllWatches = -1;
+    private const long AllWatchesId = -1;
 
     private static readonly TimeSpan SlowThreshold = TimeSpan.FromMilliseconds(100);
-    private static readonly ByteString FirstKey = ByteString.CopyFrom(0);
-    private static readonly WriteOptions Buffered = new(WriteFlags.BufferHint);
+    private static readonly ByteString SmallestKey = ByteString.CopyFrom(0);
+    private static readonly WriteOptions BufferedWrite = new(WriteFlags.BufferHint);
 
     private readonly WatchSet _watches = store.OpenWatches();
 
     // Guards writing to the stream, and the fields below.
     private readonly SemaphoreSlim _writeLock = new(1);
     private readonly Dictionary<long, ServerWatchState> _states = [];
-    private ResponseHeader? _header;
+    private ResponseHeader? _cachedHeader;
     private int _unsentBytes;
     private long _nextId;
     private bool _isProgressRequested;
-    private bool _isReportDue;
+    private bool _isPeriodicProgressDue;
 
     // The timestamp since which the stream has continuously had events to send, or 0 if it is idle.
     private long _behindSince;
@@ -62,14 +62,14 @@ internal sealed class ServerWatchStream(
             await ready.ConfigureAwait(false);
             if (_behindSince == 0)
                 Volatile.Write(ref _behindSince, TimeProvider.System.GetTimestamp());
-            await memory.BeginAsync(cancellationToken).ConfigureAwait(false);
+            await memory.BeginPassAsync(cancellationToken).ConfigureAwait(false);
             try
             {
                 await RunLockedAsync(SendEventsAsync, cancellationToken).ConfigureAwait(false);
             }
             finally
             {
-                memory.End();
+                memory.EndPass();
             }
         }
     }
@@ -78,20 +78,20 @@ internal sealed class ServerWatchStream(
     public Task HandleAsync(WatchRequest request, CancellationToken cancellationToken) => RunLockedAsync(
         token => request.RequestUnionCase switch
         {
-            WatchRequest.RequestUnionOneofCase.CreateRequest => CreateAsync(request.CreateRequest, token),
-            WatchRequest.RequestUnionOneofCase.CancelRequest => CancelAsync(request.CancelRequest.WatchId, token),
-            WatchRequest.RequestUnionOneofCase.ProgressRequest => ReportAsync(isRequested: true, token),
+            WatchRequest.RequestUnionOneofCase.CreateRequest => CreateWatchAsync(request.CreateRequest, token),
+            WatchRequest.RequestUnionOneofCase.CancelRequest => CancelWatchAsync(request.CancelRequest.WatchId, token),
+            WatchRequest.RequestUnionOneofCase.ProgressRequest => RequestProgressAsync(isRequested: true, token),
             _ => Task.CompletedTask,
         },
         cancellationToken);
 
     /// <summary>Sends a progress notification to each watch that requested them and has had no events since the last call.</summary>
-    public Task ReportEachAsync(CancellationToken cancellationToken) =>
-        RunLockedAsync(token => ReportAsync(isRequested: false, token), cancellationToken);
+    public Task ReportWatchProgressAsync(CancellationToken cancellationToken) =>
+        RunLockedAsync(token => RequestProgressAsync(isRequested: false, token), cancellationToken);
 
     /// <summary>Sends one progress notification for all watches, as if the client had requested it.</summary>
-    public Task ReportAllAsync(CancellationToken cancellationToken) =>
-        RunLockedAsync(token => ReportAsync(isRequested: true, token), cancellationToken);
+    public Task ReportStreamProgressAsync(CancellationToken cancellationToken) =>
+        RunLockedAsync(token => RequestProgressAsync(isRequested: true, token), cancellationToken);
 
     public void Dispose()
     {
@@ -121,7 +121,7 @@ internal sealed class ServerWatchStream(
         {
             // Check the permission after reading, so that an event written after the permission was revoked is never sent.
             ServerWatchState state = _states[notification.Id];
-            string? denial = state.Permission.FindDenial();
+            string? denial = state.Permission.GetDenialReason();
             if (denial is not null)
                 _watches.Remove(notification.Id);
             // Read one ahead, because the last write must flush.
@@ -132,16 +132,16 @@ internal sealed class ServerWatchStream(
             if (denial is not null && notification.Batch?.Events is [var first, ..])
             {
                 await WriteAsync(
-                    new() { Header = Header(first.Revision - 1), WatchId = notification.Id }, false, cancellationToken).ConfigureAwait(false);
+                    new() { Header = HeaderFor(first.Revision - 1), WatchId = notification.Id }, false, cancellationToken).ConfigureAwait(false);
             }
             if (denial is not null || notification.Batch is not { } batch)
             {
-                await WriteAsync(End(notification, denial), isLast, cancellationToken).ConfigureAwait(false);
+                await WriteAsync(EndWatch(notification, denial), isLast, cancellationToken).ConfigureAwait(false);
                 continue;
             }
             if (cached.Response is null || batch != cached.Batch)
             {
-                WatchResponse response = Response(batch);
+                WatchResponse response = ToResponse(batch);
                 cached = (batch, response, response.CalculateSize());
             }
             cached.Response.WatchId = notification.Id;
@@ -153,14 +153,14 @@ internal sealed class ServerWatchStream(
         await SendProgressAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    private async Task CreateAsync(WatchCreateRequest request, CancellationToken cancellationToken)
+    private async Task CreateWatchAsync(WatchCreateRequest request, CancellationToken cancellationToken)
     {
         if (request.Key.IsEmpty)
-            request.Key = FirstKey;
+            request.Key = SmallestKey;
         ResponseHeader header = headers.Current();
         long id = request.WatchId == 0 ? NextFreeId() : request.WatchId;
-        WatchPermission permission = permissionOf(request);
-        string? refusal = permission.FindDenial() ?? Validate(request) ?? Add(id, request, permission, header.Revision + 1);
+        WatchPermissionChecker permission = permissionOf(request);
+        string? refusal = permission.GetDenialReason() ?? Validate(request) ?? AddWatch(id, request, permission, header.Revision + 1);
         WatchResponse response = refusal is null
             ? new WatchResponse { Header = header, WatchId = id, Created = true }
             : new WatchResponse { Header = header, WatchId = -1, Created = true, Canceled = true, CancelReason = refusal };
@@ -170,7 +170,7 @@ internal sealed class ServerWatchStream(
     private string? Validate(WatchCreateRequest request)
     {
         if (request.StartRevision < 0)
-            return EtcdStatus.Compacted.Detail;
+            return EtcdErrorStatus.Compacted.Detail;
         bool isUnbounded = request.RangeEnd.Length == 1 && request.RangeEnd[0] == 0;
         if (!request.RangeEnd.IsEmpty && !isUnbounded && request.Key.Span.SequenceCompareTo(request.RangeEnd.Span) >= 0)
             return "mvcc: watcher range is empty";
@@ -179,13 +179,13 @@ internal sealed class ServerWatchStream(
             : null;
     }
 
-    private string? Add(long id, WatchCreateRequest request, WatchPermission permission, long next)
+    private string? AddWatch(long id, WatchCreateRequest request, WatchPermissionChecker permission, long nextRevision)
     {
         WatchOptions options = new()
         {
-            FromRevision = request.StartRevision == 0 ? next : request.StartRevision,
+            FromRevision = request.StartRevision == 0 ? nextRevision : request.StartRevision,
             IncludePrevious = request.PrevKv,
-            BatchBytesMax = memory.BatchBytes,
+            BatchBytesMax = memory.BatchBytesMax,
             ExcludePuts = request.Filters.Contains(WatchCreateRequest.Types.FilterType.Noput),
             ExcludeDeletes = request.Filters.Contains(WatchCreateRequest.Types.FilterType.Nodelete),
         };
@@ -208,7 +208,7 @@ internal sealed class ServerWatchStream(
         return _nextId++;
     }
 
-    private async Task CancelAsync(long id, CancellationToken cancellationToken)
+    private async Task CancelWatchAsync(long id, CancellationToken cancellationToken)
     {
         if (!_states.Remove(id))
             return;
@@ -217,34 +217,34 @@ internal sealed class ServerWatchStream(
             .ConfigureAwait(false);
     }
 
-    private Task ReportAsync(bool isRequested, CancellationToken cancellationToken)
+    private Task RequestProgressAsync(bool isRequested, CancellationToken cancellationToken)
     {
         _isProgressRequested |= isRequested && _states.Count > 0;
-        _isReportDue |= !isRequested;
+        _isPeriodicProgressDue |= !isRequested;
         return SendProgressAsync(cancellationToken);
     }
 
     // As in etcd, progress is reported only after all watches have caught up.
     private async Task SendProgressAsync(CancellationToken cancellationToken)
     {
-        if ((!_isProgressRequested && !_isReportDue) || !_watches.TryGetProgress(out long revision))
+        if ((!_isProgressRequested && !_isPeriodicProgressDue) || !_watches.TryGetProgress(out long revision))
             return;
-        List<long> watchIds = _isProgressRequested ? [AllWatches] : [];
-        foreach ((long id, ServerWatchState state) in _isReportDue ? _states : [])
+        List<long> watchIds = _isProgressRequested ? [AllWatchesId] : [];
+        foreach ((long id, ServerWatchState state) in _isPeriodicProgressDue ? _states : [])
         {
             if (state is { WantsProgress: true, HadEvents: false })
                 watchIds.Add(id);
             state.HadEvents = false;
         }
-        _isProgressRequested = _isReportDue = false;
+        _isProgressRequested = _isPeriodicProgressDue = false;
         foreach (long id in watchIds)
         {
             await WriteAsync(
-                new WatchResponse { Header = Header(revision), WatchId = id }, id == watchIds[^1], cancellationToken).ConfigureAwait(false);
+                new WatchResponse { Header = HeaderFor(revision), WatchId = id }, id == watchIds[^1], cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private WatchResponse End(WatchNews notification, string? denial)
+    private WatchResponse EndWatch(WatchNews notification, string? denial)
     {
         _states.Remove(notification.Id);
         if (denial is not null)
@@ -259,11 +259,11 @@ internal sealed class ServerWatchStream(
         };
     }
 
-    private WatchResponse Response(WatchBatch batch)
+    private WatchResponse ToResponse(WatchBatch batch)
     {
-        WatchResponse response = new() { Header = Header(batch.Revision) };
+        WatchResponse response = new() { Header = HeaderFor(batch.Revision) };
         foreach (WatchEvent change in batch.Events)
-            response.Events.Add(WireConverter.Event(change));
+            response.Events.Add(WireConverter.ToWireEvent(change));
         return response;
     }
 
@@ -287,7 +287,8 @@ internal sealed class ServerWatchStream(
     }
 
     // Cached, because many watches report the same revision.
-    private ResponseHeader Header(long revision) => _header?.Revision == revision ? _header : _header = headers.ForRevision(revision);
+    private ResponseHeader HeaderFor(long revision) =>
+        _cachedHeader?.Revision == revision ? _cachedHeader : _cachedHeader = headers.ForRevision(revision);
 
     private Task WriteAsync(WatchResponse response, bool isLast, CancellationToken cancellationToken) =>
         WriteAsync(response, response.CalculateSize(), isLast, cancellationToken);
@@ -297,7 +298,7 @@ internal sealed class ServerWatchStream(
     {
         _unsentBytes += bytes;
         bool shouldFlush = isLast || _unsentBytes > UnsentBytesMax;
-        responses.WriteOptions = shouldFlush ? WriteOptions.Default : Buffered;
+        responses.WriteOptions = shouldFlush ? WriteOptions.Default : BufferedWrite;
         _unsentBytes = shouldFlush ? 0 : _unsentBytes;
         return responses.WriteAsync(response, shouldFlush ? cancellationToken : CancellationToken.None);
     }

@@ -13,8 +13,8 @@ public sealed class BoltCursor
     private readonly BoltFile _file;
     private readonly List<Node> _path = [];
     private readonly byte[][] _buffers = new byte[DepthMax][];
-    private byte[] _lastKey = [];
-    private int _lastLength = -1;
+    private byte[] _keyBuffer = [];
+    private int _keyLength = -1;
     private long _pagesLeft;
 
     // A page on the cursor's path, or the inline leaf of a small bucket.
@@ -37,7 +37,7 @@ public sealed class BoltCursor
         : this(file) => Descend(root);
 
     /// <summary>The current key.</summary>
-    public ReadOnlySpan<byte> Key => _lastKey.AsSpan(0, _lastLength);
+    public ReadOnlySpan<byte> Key => _keyBuffer.AsSpan(0, _keyLength);
 
     /// <summary>The current value. It is valid until the cursor moves.</summary>
     public ReadOnlySpan<byte> Value
@@ -63,7 +63,7 @@ public sealed class BoltCursor
             }
             if (!node.IsLeaf)
             {
-                Descend(BinaryPrimitives.ReadInt64LittleEndian(Element(node)[8..]));
+                Descend(BinaryPrimitives.ReadInt64LittleEndian(CurrentElement(node)[8..]));
                 continue;
             }
             LoadKey(node);
@@ -77,66 +77,67 @@ public sealed class BoltCursor
     {
         Node node = _path[^1];
         ReadOnlySpan<byte> value = Value;
-        if ((BinaryPrimitives.ReadUInt32LittleEndian(Element(node)) & BoltFormat.BucketElement) == 0 || value.Length < BoltFormat.BucketBytes)
-            throw _file.Damaged(node.Page, "has an entry that should be a bucket but is not");
+        if ((BinaryPrimitives.ReadUInt32LittleEndian(CurrentElement(node)) & BoltFormat.BucketElementFlag) == 0
+            || value.Length < BoltFormat.BucketHeaderBytes)
+            throw _file.DamagedError(node.Page, "has an entry that should be a bucket but is not");
         long root = BinaryPrimitives.ReadInt64LittleEndian(value);
         if (root != 0)
             return new BoltCursor(_file, root);
         // A small bucket is stored inline: its page is part of the value.
         BoltCursor inline = new(_file);
-        byte[] page = value[BoltFormat.BucketBytes..].ToArray();
-        inline._path.Add(inline.Open(page, page.Length, node.Page));
+        byte[] page = value[BoltFormat.BucketHeaderBytes..].ToArray();
+        inline._path.Add(inline.ParseNode(page, page.Length, node.Page));
         return inline;
     }
 
     private void Descend(long page)
     {
         if (_path.Count == DepthMax)
-            throw _file.Damaged(page, "exceeds the maximum tree depth");
+            throw _file.DamagedError(page, "exceeds the maximum tree depth");
         byte[] buffer = _buffers[_path.Count] ?? [];
         int length = _file.ReadPage(page, ref buffer);
         _buffers[_path.Count] = buffer;
         _pagesLeft -= length / _file.PageBytes;
         if (_pagesLeft < 0)
-            throw _file.Damaged(page, "is referenced twice");
-        _path.Add(Open(buffer, length, page));
+            throw _file.DamagedError(page, "is referenced twice");
+        _path.Add(ParseNode(buffer, length, page));
     }
 
-    private Node Open(byte[] bytes, int length, long page)
+    private Node ParseNode(byte[] bytes, int length, long page)
     {
         ushort kind = length < BoltFormat.HeaderBytes ? (ushort)0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8));
         int count = kind == 0 ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(10));
-        if (kind is not (BoltFormat.LeafPage or BoltFormat.BranchPage))
-            throw _file.Damaged(page, "is neither a leaf nor a branch");
-        if (BoltFormat.HeaderBytes + (count * BoltFormat.ElementBytes) > length || (count == 0 && kind == BoltFormat.BranchPage))
-            throw _file.Damaged(page, $"has an invalid entry count of {count}");
-        return new Node(bytes, 0, length, page, kind == BoltFormat.LeafPage, count);
+        if (kind is not (BoltFormat.LeafPageFlag or BoltFormat.BranchPageFlag))
+            throw _file.DamagedError(page, "is neither a leaf nor a branch");
+        if (BoltFormat.HeaderBytes + (count * BoltFormat.ElementBytes) > length || (count == 0 && kind == BoltFormat.BranchPageFlag))
+            throw _file.DamagedError(page, $"has an invalid entry count of {count}");
+        return new Node(bytes, 0, length, page, kind == BoltFormat.LeafPageFlag, count);
     }
 
     private void LoadKey(Node node)
     {
         (int start, int keyLength, _) = ReadLeafElement(node);
         ReadOnlySpan<byte> key = node.Bytes.Slice(start, keyLength);
-        if (_lastLength >= 0 && key.SequenceCompareTo(Key) <= 0)
-            throw _file.Damaged(node.Page, "has keys that are not in order");
-        if (_lastKey.Length < keyLength)
-            _lastKey = new byte[Math.Max(64, 2 * keyLength)];
-        key.CopyTo(_lastKey);
-        _lastLength = keyLength;
+        if (_keyLength >= 0 && key.SequenceCompareTo(Key) <= 0)
+            throw _file.DamagedError(node.Page, "has keys that are not in order");
+        if (_keyBuffer.Length < keyLength)
+            _keyBuffer = new byte[Math.Max(64, 2 * keyLength)];
+        key.CopyTo(_keyBuffer);
+        _keyLength = keyLength;
     }
 
-    private static ReadOnlySpan<byte> Element(Node node) =>
+    private static ReadOnlySpan<byte> CurrentElement(Node node) =>
         node.Bytes.Slice(BoltFormat.HeaderBytes + (node.Index * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
 
     // Returns the offset of the current key in its page, and the lengths of the key and the value.
     private (int Start, int KeyLength, int ValueLength) ReadLeafElement(Node node)
     {
-        ReadOnlySpan<byte> element = Element(node);
+        ReadOnlySpan<byte> element = CurrentElement(node);
         long start = BoltFormat.HeaderBytes + (node.Index * BoltFormat.ElementBytes) + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
         long keyLength = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);
         long valueLength = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);
         if (start + keyLength + valueLength > node.Bytes.Length)
-            throw _file.Damaged(node.Page, $"has an entry, number {node.Index}, that extends past the end of the page");
+            throw _file.DamagedError(node.Page, $"has an entry, number {node.Index}, that extends past the end of the page");
         return ((int)start, (int)keyLength, (int)valueLength);
     }
 }

@@ -16,10 +16,10 @@ public sealed class BoltFile : IDisposable
     private const int PageBytesMax = 64 * 1024;
 
     // The error codes for a file that another process has locked: EAGAIN on Linux and on macOS, and a sharing violation on Windows.
-    private static readonly int[] LockedResults = [11, 35, unchecked((int)0x80070020)];
+    private static readonly int[] FileLockedHResults = [11, 35, unchecked((int)0x80070020)];
 
     private readonly SafeFileHandle _handle;
-    private long _root;
+    private long _rootPage;
 
     private BoltFile(string path, SafeFileHandle handle) => (Path, _handle) = (path, handle);
 
@@ -43,7 +43,7 @@ public sealed class BoltFile : IDisposable
         try
         {
             file = new BoltFile(path, System.IO.File.OpenHandle(path));
-            file.ReadMetas();
+            file.ReadMetaPages();
             return file;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -52,7 +52,7 @@ public sealed class BoltFile : IDisposable
             throw e switch
             {
                 EtcdFileException => e,
-                IOException when LockedResults.Contains(e.HResult) =>
+                IOException when FileLockedHResults.Contains(e.HResult) =>
                     new EtcdFileException(path, "is in use by a running etcd; stop etcd first.", e),
                 _ => new EtcdFileException(path, $"cannot be read ({e.Message.TrimEnd('.')}); make it readable for this user.", e),
             };
@@ -63,7 +63,7 @@ public sealed class BoltFile : IDisposable
     public IReadOnlyList<string> ListBuckets()
     {
         List<string> names = [];
-        BoltCursor buckets = new(this, _root);
+        BoltCursor buckets = new(this, _rootPage);
         while (buckets.MoveNext())
             names.Add(Encoding.UTF8.GetString(buckets.Key));
         return names;
@@ -73,7 +73,7 @@ public sealed class BoltFile : IDisposable
     public BoltCursor Read(string bucket)
     {
         byte[] name = Encoding.UTF8.GetBytes(bucket);
-        BoltCursor buckets = new(this, _root);
+        BoltCursor buckets = new(this, _rootPage);
         while (buckets.MoveNext())
         {
             if (buckets.Key.SequenceEqual(name))
@@ -86,31 +86,31 @@ public sealed class BoltFile : IDisposable
     public void Dispose() => _handle.Dispose();
 
     /// <summary>Reads a page and its overflow pages into a buffer, which grows as needed. Returns their total length.</summary>
-    internal int ReadPage(long number, ref byte[] buffer)
+    internal int ReadPage(long pageNumber, ref byte[] buffer)
     {
-        if (number < 2 || number >= PageCount)
-            throw Damaged(number, "is referenced but does not exist");
+        if (pageNumber < 2 || pageNumber >= PageCount)
+            throw DamagedError(pageNumber, "is referenced but does not exist");
         if (buffer.Length < PageBytes)
             buffer = new byte[PageBytes];
-        Fill(number, buffer.AsSpan(0, PageBytes));
+        ReadExactly(pageNumber, buffer.AsSpan(0, PageBytes));
         uint overflow = BinaryPrimitives.ReadUInt32LittleEndian(buffer.AsSpan(12));
-        if (BinaryPrimitives.ReadInt64LittleEndian(buffer) != number)
-            throw Damaged(number, "has the wrong page number in its header");
-        if (overflow >= PageCount - number || (overflow + 1L) * PageBytes > Array.MaxLength)
-            throw Damaged(number, "extends past the end of the database");
+        if (BinaryPrimitives.ReadInt64LittleEndian(buffer) != pageNumber)
+            throw DamagedError(pageNumber, "has the wrong page number in its header");
+        if (overflow >= PageCount - pageNumber || (overflow + 1L) * PageBytes > Array.MaxLength)
+            throw DamagedError(pageNumber, "extends past the end of the database");
         int length = (int)(overflow + 1) * PageBytes;
         if (overflow == 0)
             return length;
         if (buffer.Length < length)
             Array.Resize(ref buffer, length);
-        Fill(number + 1, buffer.AsSpan(PageBytes, length - PageBytes));
+        ReadExactly(pageNumber + 1, buffer.AsSpan(PageBytes, length - PageBytes));
         return length;
     }
 
-    internal EtcdFileException Damaged(long page, string problem) =>
+    internal EtcdFileException DamagedError(long page, string problem) =>
         EtcdFileException.Damaged(Path, page * PageBytes, $"page {page} {problem}");
 
-    private void Fill(long page, Span<byte> destination)
+    private void ReadExactly(long page, Span<byte> destination)
     {
         long offset = page * PageBytes;
         while (!destination.IsEmpty)
@@ -124,23 +124,23 @@ public sealed class BoltFile : IDisposable
     }
 
     // The first meta page may be damaged, so the second is located by trying every possible page size.
-    private void ReadMetas()
+    private void ReadMetaPages()
     {
         (long Transaction, long Root, long Pages, int PageBytes)? newest = null;
         byte[] bytes = new byte[BoltFormat.HeaderBytes + BoltFormat.MetaBytes];
         for (int offset = 0; offset <= PageBytesMax; offset = offset == 0 ? PageBytesMin : 2 * offset)
         {
-            if (RandomAccess.Read(_handle, bytes, offset) < bytes.Length || Parse(bytes.AsSpan(BoltFormat.HeaderBytes)) is not { } meta)
+            if (RandomAccess.Read(_handle, bytes, offset) < bytes.Length || ParseMeta(bytes.AsSpan(BoltFormat.HeaderBytes)) is not { } meta)
                 continue;
             if ((offset == 0 || offset == meta.PageBytes) && (newest is null || meta.Transaction > newest.Value.Transaction))
                 newest = meta;
         }
         if (newest is not { } found)
             throw EtcdFileException.Damaged(Path, 0, "both meta pages of the database are invalid");
-        (_, _root, PageCount, PageBytes) = found;
+        (_, _rootPage, PageCount, PageBytes) = found;
     }
 
-    private static (long Transaction, long Root, long Pages, int PageBytes)? Parse(ReadOnlySpan<byte> meta)
+    private static (long Transaction, long Root, long Pages, int PageBytes)? ParseMeta(ReadOnlySpan<byte> meta)
     {
         int pageBytes = BinaryPrimitives.ReadInt32LittleEndian(meta[8..]);
         long pages = BinaryPrimitives.ReadInt64LittleEndian(meta[40..]);

@@ -8,19 +8,19 @@ internal static class BoltFormat
     public const int HeaderBytes = 16;
     public const int ElementBytes = 16;
     public const int MetaBytes = 64;
-    public const int BucketBytes = 16;
+    public const int BucketHeaderBytes = 16;
 
-    public const ushort BranchPage = 1;
-    public const ushort LeafPage = 2;
-    public const ushort MetaPage = 4;
-    public const uint BucketElement = 1;
+    public const ushort BranchPageFlag = 1;
+    public const ushort LeafPageFlag = 2;
+    public const ushort MetaPageFlag = 4;
+    public const uint BucketElementFlag = 1;
 
     public const uint Magic = 0xED0CDAED;
     public const uint Version = 2;
 
-    public static void WriteHeader(Span<byte> page, long number, ushort kind, int elements, int overflow)
+    public static void WriteHeader(Span<byte> page, long pageNumber, ushort kind, int elements, int overflow)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(page, number);
+        BinaryPrimitives.WriteInt64LittleEndian(page, pageNumber);
         BinaryPrimitives.WriteUInt16LittleEndian(page[8..], kind);
         BinaryPrimitives.WriteUInt16LittleEndian(page[10..], (ushort)elements);
         BinaryPrimitives.WriteInt32LittleEndian(page[12..], overflow);

@@ -12,7 +12,7 @@ namespace RaftKv.EtcdFiles.Bolt;
 /// layout, and <see cref="Write"/> writes the file.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltWriter : IEntryTarget, IDisposable
+public sealed class BoltWriter : IBoltEntrySink, IDisposable
 {
     /// <summary>The size of a page.</summary>
     public const int PageBytes = 4096;
@@ -26,21 +26,21 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
     private readonly byte[] _buffer = [];
     private readonly List<(byte[] Name, long Root)> _buckets = [];
     private readonly List<(int KeyLength, int ValueLength)> _entries = [];
-    private readonly List<Child> _leaves = [];
-    private readonly byte[] _head = new byte[PageBytes];
-    private byte[] _data = new byte[PageBytes];
+    private readonly List<ChildPage> _leaves = [];
+    private readonly byte[] _leafHeader = new byte[PageBytes];
+    private byte[] _leafData = new byte[PageBytes];
 
     // The first key of each leaf, concatenated. Separate arrays would mean millions of objects.
     private byte[] _firstKeys = new byte[PageBytes];
     private int _firstKeysLength;
-    private int _firstKey;
-    private byte[] _name = [];
-    private int _dataLength;
-    private int _buffered;
+    private int _firstKeyOffset;
+    private byte[] _bucketName = [];
+    private int _leafDataLength;
+    private int _bufferedBytes;
     private long _nextPage = 2;
 
     // A page, and the location of its first key in _firstKeys.
-    private readonly record struct Child(int Key, int KeyLength, long Page);
+    private readonly record struct ChildPage(int KeyOffset, int KeyLength, long Page);
 
     private BoltWriter(Stream? output, BoltLayout layout)
     {
@@ -53,7 +53,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         WriteMeta(1, 1, layout);
     }
 
-    /// <summary>Whether this is the measuring pass, in which <see cref="AddLength"/> can replace <see cref="Add"/>.</summary>
+    /// <summary>Whether this is the measuring pass, in which <see cref="AddLengthOnly"/> can replace <see cref="Add"/>.</summary>
     internal bool IsMeasuring => _output is null;
 
     /// <summary>Computes the layout of a database without writing it.</summary>
@@ -85,7 +85,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
     }
 
     /// <summary>Begins a bucket. Add buckets in name order.</summary>
-    public void BeginBucket(string name) => _name = Encoding.ASCII.GetBytes(name);
+    public void BeginBucket(string name) => _bucketName = Encoding.ASCII.GetBytes(name);
 
     /// <summary>Adds an entry to the current bucket. Add entries in key order.</summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
@@ -93,19 +93,19 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         BeginEntry(key, value.Length);
         if (_output is not null)
         {
-            if (_data.Length < _dataLength + key.Length + value.Length)
-                Array.Resize(ref _data, Math.Max(2 * _data.Length, _dataLength + key.Length + value.Length));
-            key.CopyTo(_data.AsSpan(_dataLength));
-            value.CopyTo(_data.AsSpan(_dataLength + key.Length));
+            if (_leafData.Length < _leafDataLength + key.Length + value.Length)
+                Array.Resize(ref _leafData, Math.Max(2 * _leafData.Length, _leafDataLength + key.Length + value.Length));
+            key.CopyTo(_leafData.AsSpan(_leafDataLength));
+            value.CopyTo(_leafData.AsSpan(_leafDataLength + key.Length));
         }
-        _dataLength += key.Length + value.Length;
+        _leafDataLength += key.Length + value.Length;
     }
 
     /// <summary>Adds an entry given only its value's length. Use it only in the measuring pass.</summary>
-    internal void AddLength(ReadOnlySpan<byte> key, int valueLength)
+    internal void AddLengthOnly(ReadOnlySpan<byte> key, int valueLength)
     {
         BeginEntry(key, valueLength);
-        _dataLength += key.Length + valueLength;
+        _leafDataLength += key.Length + valueLength;
     }
 
     /// <summary>Ends a bucket.</summary>
@@ -113,7 +113,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
     {
         if (_entries.Count > 0 || _leaves.Count == 0)
             EndLeaf(0);
-        _buckets.Add((_name, EndTree()));
+        _buckets.Add((_bucketName, EndTree()));
     }
 
     /// <summary>Adds a bucket without entries.</summary>
@@ -128,7 +128,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
 
     private BoltLayout Complete()
     {
-        Span<byte> value = stackalloc byte[BoltFormat.BucketBytes];
+        Span<byte> value = stackalloc byte[BoltFormat.BucketHeaderBytes];
         value.Clear();
         foreach ((byte[] name, long root) in _buckets)
         {
@@ -136,7 +136,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
             BinaryPrimitives.WriteInt64LittleEndian(value, root);
             Add(name, value);
         }
-        EndLeaf(BoltFormat.BucketElement);
+        EndLeaf(BoltFormat.BucketElementFlag);
         long rootPage = EndTree();
         return new BoltLayout(rootPage, _nextPage);
     }
@@ -150,40 +150,40 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         _entries.Add((key.Length, valueLength));
     }
 
-    private int PageLength() => BoltFormat.HeaderBytes + (_entries.Count * BoltFormat.ElementBytes) + _dataLength;
+    private int PageLength() => BoltFormat.HeaderBytes + (_entries.Count * BoltFormat.ElementBytes) + _leafDataLength;
 
     private void EndLeaf(uint flags)
     {
-        (int firstKey, int firstKeyLength) = _entries.Count == 0 ? (0, 0) : (_firstKey, _entries[0].KeyLength);
+        (int firstKeyOffset, int firstKeyLength) = _entries.Count == 0 ? (0, 0) : (_firstKeyOffset, _entries[0].KeyLength);
         int length = PageLength();
         if (_output is null)
         {
-            _leaves.Add(new Child(firstKey, firstKeyLength, AllocatePages(length)));
+            _leaves.Add(new ChildPage(firstKeyOffset, firstKeyLength, AllocatePages(length)));
         }
         else
         {
-            // _head is large enough: a leaf with several entries never exceeds one page.
-            Span<byte> head = _head.AsSpan(0, length - _dataLength);
-            int pages = Pages(length);
-            BoltFormat.WriteHeader(head, _nextPage, BoltFormat.LeafPage, _entries.Count, pages - 1);
-            int data = head.Length;
+            // _leafHeader is large enough: a leaf with several entries never exceeds one page.
+            Span<byte> leafHeader = _leafHeader.AsSpan(0, length - _leafDataLength);
+            int pages = PageCountFor(length);
+            BoltFormat.WriteHeader(leafHeader, _nextPage, BoltFormat.LeafPageFlag, _entries.Count, pages - 1);
+            int dataOffset = leafHeader.Length;
             for (int index = 0; index < _entries.Count; index++)
             {
                 int offset = BoltFormat.HeaderBytes + (index * BoltFormat.ElementBytes);
-                Span<byte> element = head[offset..];
+                Span<byte> element = leafHeader[offset..];
                 BinaryPrimitives.WriteUInt32LittleEndian(element, flags);
-                BinaryPrimitives.WriteInt32LittleEndian(element[4..], data - offset);
+                BinaryPrimitives.WriteInt32LittleEndian(element[4..], dataOffset - offset);
                 BinaryPrimitives.WriteInt32LittleEndian(element[8..], _entries[index].KeyLength);
                 BinaryPrimitives.WriteInt32LittleEndian(element[12..], _entries[index].ValueLength);
-                data += _entries[index].KeyLength + _entries[index].ValueLength;
+                dataOffset += _entries[index].KeyLength + _entries[index].ValueLength;
             }
-            Put(head);
-            Put(_data.AsSpan(0, _dataLength));
-            PutZeros((pages * PageBytes) - length);
-            _leaves.Add(new Child(firstKey, firstKeyLength, AllocatePages(length)));
+            WriteBytes(leafHeader);
+            WriteBytes(_leafData.AsSpan(0, _leafDataLength));
+            WriteZeros((pages * PageBytes) - length);
+            _leaves.Add(new ChildPage(firstKeyOffset, firstKeyLength, AllocatePages(length)));
         }
         _entries.Clear();
-        _dataLength = 0;
+        _leafDataLength = 0;
     }
 
     private void RecordFirstKey(ReadOnlySpan<byte> key)
@@ -191,21 +191,21 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         if (_firstKeys.Length < _firstKeysLength + key.Length)
             Array.Resize(ref _firstKeys, Math.Max(2 * _firstKeys.Length, _firstKeysLength + key.Length));
         key.CopyTo(_firstKeys.AsSpan(_firstKeysLength));
-        _firstKey = _firstKeysLength;
+        _firstKeyOffset = _firstKeysLength;
         _firstKeysLength += key.Length;
     }
 
     // Adds levels of branch pages until only the root remains.
     private long EndTree()
     {
-        List<Child> level = [.. _leaves];
+        List<ChildPage> level = [.. _leaves];
         _leaves.Clear();
         while (level.Count > 1)
         {
-            List<Child> parents = [];
+            List<ChildPage> parents = [];
             for (int index = 0; index < level.Count;)
             {
-                int count = BranchLength(level, index);
+                int count = BranchChildCount(level, index);
                 parents.Add(level[index] with { Page = WriteBranch(CollectionsMarshal.AsSpan(level).Slice(index, count)) });
                 index += count;
             }
@@ -216,7 +216,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
     }
 
     // Returns the number of children for the next branch page. Every page gets at least two, including the last.
-    private static int BranchLength(List<Child> level, int from)
+    private static int BranchChildCount(List<ChildPage> level, int from)
     {
         int bytes = BoltFormat.HeaderBytes;
         int count = 0;
@@ -231,44 +231,44 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         return remaining == 1 ? (count > 2 ? count - 1 : count + 1) : count;
     }
 
-    private long WriteBranch(ReadOnlySpan<Child> children)
+    private long WriteBranch(ReadOnlySpan<ChildPage> children)
     {
         int length = BoltFormat.HeaderBytes;
-        foreach (Child child in children)
+        foreach (ChildPage child in children)
             length += BoltFormat.ElementBytes + child.KeyLength;
         if (_output is not null)
         {
-            byte[] page = new byte[Pages(length) * PageBytes];
-            BoltFormat.WriteHeader(page, _nextPage, BoltFormat.BranchPage, children.Length, Pages(length) - 1);
-            int data = BoltFormat.HeaderBytes + (children.Length * BoltFormat.ElementBytes);
+            byte[] page = new byte[PageCountFor(length) * PageBytes];
+            BoltFormat.WriteHeader(page, _nextPage, BoltFormat.BranchPageFlag, children.Length, PageCountFor(length) - 1);
+            int dataOffset = BoltFormat.HeaderBytes + (children.Length * BoltFormat.ElementBytes);
             for (int index = 0; index < children.Length; index++)
             {
-                Child child = children[index];
+                ChildPage child = children[index];
                 int offset = BoltFormat.HeaderBytes + (index * BoltFormat.ElementBytes);
-                BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(offset), data - offset);
+                BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(offset), dataOffset - offset);
                 BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(offset + 4), child.KeyLength);
                 BinaryPrimitives.WriteInt64LittleEndian(page.AsSpan(offset + 8), child.Page);
-                _firstKeys.AsSpan(child.Key, child.KeyLength).CopyTo(page.AsSpan(data));
-                data += child.KeyLength;
+                _firstKeys.AsSpan(child.KeyOffset, child.KeyLength).CopyTo(page.AsSpan(dataOffset));
+                dataOffset += child.KeyLength;
             }
-            Put(page);
+            WriteBytes(page);
         }
         return AllocatePages(length);
     }
 
-    private static int Pages(int length) => (int)(((long)length + PageBytes - 1) / PageBytes);
+    private static int PageCountFor(int length) => (int)(((long)length + PageBytes - 1) / PageBytes);
 
     private long AllocatePages(int length)
     {
-        long number = _nextPage;
-        _nextPage += Pages(length);
-        return number;
+        long pageNumber = _nextPage;
+        _nextPage += PageCountFor(length);
+        return pageNumber;
     }
 
-    private void WriteMeta(int number, long transaction, BoltLayout layout)
+    private void WriteMeta(int pageNumber, long transaction, BoltLayout layout)
     {
         byte[] page = new byte[PageBytes];
-        BoltFormat.WriteHeader(page, number, BoltFormat.MetaPage, 0, 0);
+        BoltFormat.WriteHeader(page, pageNumber, BoltFormat.MetaPageFlag, 0, 0);
         Span<byte> meta = page.AsSpan(BoltFormat.HeaderBytes, BoltFormat.MetaBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(meta, BoltFormat.Magic);
         BinaryPrimitives.WriteUInt32LittleEndian(meta[4..], BoltFormat.Version);
@@ -279,28 +279,28 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         BinaryPrimitives.WriteInt64LittleEndian(meta[40..], layout.Pages);
         BinaryPrimitives.WriteInt64LittleEndian(meta[48..], transaction);
         BinaryPrimitives.WriteUInt64LittleEndian(meta[56..], BoltFormat.Checksum(meta));
-        Put(page);
+        WriteBytes(page);
     }
 
-    private void PutZeros(int count) => Put(_zeros.AsSpan(0, count));
+    private void WriteZeros(int count) => WriteBytes(_zeros.AsSpan(0, count));
 
-    private void Put(ReadOnlySpan<byte> bytes)
+    private void WriteBytes(ReadOnlySpan<byte> bytes)
     {
         while (!bytes.IsEmpty)
         {
-            int count = Math.Min(bytes.Length, _buffer.Length - _buffered);
-            bytes[..count].CopyTo(_buffer.AsSpan(_buffered));
-            _buffered += count;
+            int count = Math.Min(bytes.Length, _buffer.Length - _bufferedBytes);
+            bytes[..count].CopyTo(_buffer.AsSpan(_bufferedBytes));
+            _bufferedBytes += count;
             bytes = bytes[count..];
-            if (_buffered == _buffer.Length)
+            if (_bufferedBytes == _buffer.Length)
                 FlushBuffer();
         }
     }
 
     private void FlushBuffer()
     {
-        _digest!.AppendData(_buffer, 0, _buffered);
-        _output!.Write(_buffer, 0, _buffered);
-        _buffered = 0;
+        _digest!.AppendData(_buffer, 0, _bufferedBytes);
+        _output!.Write(_buffer, 0, _bufferedBytes);
+        _bufferedBytes = 0;
     }
 }

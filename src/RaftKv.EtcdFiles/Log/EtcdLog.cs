@@ -13,9 +13,9 @@ public sealed class EtcdLog
     private readonly string _folder;
     private readonly List<EtcdLogEntry> _entries = [];
     private readonly List<(ulong Index, ulong Term)> _snapshots = [];
-    private readonly List<(ulong First, ulong Term)> _terms = [];
+    private readonly List<(ulong First, ulong Term)> _termStarts = [];
     private bool _hasMetadata;
-    private ulong _resumedAfter;
+    private ulong _leaderSnapshotIndex;
 
     private EtcdLog(string folder) => _folder = folder;
 
@@ -46,14 +46,14 @@ public sealed class EtcdLog
     public IReadOnlyList<(ulong Index, ulong Term)> Snapshots => _snapshots;
 
     /// <summary>The newest committed snapshot, or zeros. A crash can leave a snapshot record without the commit that follows it.</summary>
-    internal (ulong Index, ulong Term) NewestSnapshot => _snapshots.Where(snapshot => snapshot.Index <= Math.Max(State.Commit, _resumedAfter))
+    internal (ulong Index, ulong Term) NewestSnapshot => _snapshots.Where(snapshot => snapshot.Index <= Math.Max(State.Commit, _leaderSnapshotIndex))
         .DefaultIfEmpty().Max();
 
     /// <summary>Returns the term of an entry, or 0 if the log no longer has it.</summary>
     public ulong TermOf(ulong index)
     {
         if (index >= FirstIndex && index <= LastIndex && FirstIndex != 0)
-            return _terms.FindLast(run => run.First <= index).Term;
+            return _termStarts.FindLast(termStart => termStart.First <= index).Term;
         return _snapshots.Find(snapshot => snapshot.Index == index).Term;
     }
 
@@ -65,13 +65,13 @@ public sealed class EtcdLog
     {
         ArgumentNullException.ThrowIfNull(keeps);
         EtcdLog log = new(folder);
-        string[] files = Segments(folder);
+        string[] files = ListSegments(folder);
         uint? checksum = null;
         for (int index = 0; index < files.Length; index++)
         {
             try
             {
-                using SegmentReader segment = new(files[index], index == files.Length - 1, checksum);
+                using EtcdWalSegmentReader segment = new(files[index], index == files.Length - 1, checksum);
                 while (segment.MoveNext())
                     log.ReadRecord(segment, keeps);
                 checksum = segment.Checksum;
@@ -84,7 +84,7 @@ public sealed class EtcdLog
         if (!log._hasMetadata)
             throw EtcdFileException.Damaged(folder, 0, "the log has no member ID");
         if (log.NewestSnapshot is { Index: > 0 } newest && (newest.Index > log.LastIndex || log.TermOf(newest.Index) != newest.Term))
-            log.ResumeAfter(newest);
+            log.ResumeAfterSnapshot(newest);
         return log;
     }
 
@@ -93,19 +93,19 @@ public sealed class EtcdLog
         Directory.Exists(folder) && Directory.EnumerateFiles(folder, "????????????????-????????????????.wal").Any();
 
     // A snapshot from the leader invalidates the entries written before it. Entries written after it have at least the snapshot's term.
-    private void ResumeAfter((ulong Index, ulong Term) snapshot)
+    private void ResumeAfterSnapshot((ulong Index, ulong Term) snapshot)
     {
         if (LastIndex <= snapshot.Index || TermOf(snapshot.Index + 1) < snapshot.Term)
         {
             (LastIndex, LastTerm) = snapshot;
-            _terms.Clear();
+            _termStarts.Clear();
         }
         _entries.RemoveAll(entry => entry.Index <= snapshot.Index || entry.Index > LastIndex);
-        (FirstIndex, _resumedAfter) = (snapshot.Index + 1, snapshot.Index);
+        (FirstIndex, _leaderSnapshotIndex) = (snapshot.Index + 1, snapshot.Index);
     }
 
     // Returns the segment files in sequence order, and checks that none is missing.
-    private static string[] Segments(string folder)
+    private static string[] ListSegments(string folder)
     {
         SortedList<ulong, string> files = [];
         foreach (string file in Directory.Exists(folder) ? Directory.GetFiles(folder, "*.wal") : [])
@@ -127,41 +127,41 @@ public sealed class EtcdLog
         return [.. files.Values];
     }
 
-    private void ReadRecord(SegmentReader segment, Func<EtcdLogEntry, bool> shouldKeep)
+    private void ReadRecord(EtcdWalSegmentReader segment, Func<EtcdLogEntry, bool> shouldKeep)
     {
         ProtoReader fields = new(segment.Data.Span);
         switch (segment.Kind)
         {
-            case RecordKind.Metadata:
+            case EtcdWalRecordKind.Metadata:
                 ReadMetadata(segment, fields);
                 break;
-            case RecordKind.State:
+            case EtcdWalRecordKind.State:
                 Span<ulong> state = stackalloc ulong[4];
                 ReadRecord(segment, fields, state);
                 State = new HardState(state[1], state[2], state[3]);
                 break;
-            case RecordKind.Snapshot:
+            case EtcdWalRecordKind.Snapshot:
                 Span<ulong> snapshot = stackalloc ulong[4];
                 ReadRecord(segment, fields, snapshot);
                 _snapshots.Add((snapshot[1], snapshot[2]));
                 break;
-            case RecordKind.Entry:
+            case EtcdWalRecordKind.Entry:
                 ReadEntry(segment, fields, shouldKeep);
                 break;
         }
     }
 
-    private void ReadMetadata(SegmentReader segment, ProtoReader fields)
+    private void ReadMetadata(EtcdWalSegmentReader segment, ProtoReader fields)
     {
         Span<ulong> numbers = stackalloc ulong[4];
         ReadRecord(segment, fields, numbers);
         if (_hasMetadata && (numbers[1], numbers[2]) != (NodeId, ClusterId))
-            throw segment.Damaged("belongs to a different member than the files before it");
+            throw segment.DamagedError("belongs to a different member than the files before it");
         (NodeId, ClusterId, _hasMetadata) = (numbers[1], numbers[2], true);
     }
 
     // Stores each numeric field at its field number, and skips fields beyond the span.
-    private static void ReadRecord(SegmentReader segment, ProtoReader fields, Span<ulong> numbers)
+    private static void ReadRecord(EtcdWalSegmentReader segment, ProtoReader fields, Span<ulong> numbers)
     {
         while (fields.MoveNext())
         {
@@ -169,10 +169,10 @@ public sealed class EtcdLog
                 numbers[fields.Field] = fields.Number;
         }
         if (fields.IsMalformed)
-            throw segment.Damaged("cannot be read");
+            throw segment.DamagedError("cannot be read");
     }
 
-    private void ReadEntry(SegmentReader segment, ProtoReader fields, Func<EtcdLogEntry, bool> shouldKeep)
+    private void ReadEntry(EtcdWalSegmentReader segment, ProtoReader fields, Func<EtcdLogEntry, bool> shouldKeep)
     {
         (ulong kind, ulong term, ulong index, ReadOnlyMemory<byte> data) = (0, 0, 0, default);
         while (fields.MoveNext())
@@ -195,10 +195,10 @@ public sealed class EtcdLog
             }
         }
         if (index > LastIndex + 1 && _snapshots.FindLast(snapshot => snapshot.Index == index - 1) is { Index: > 0 } leaderSnapshot)
-            ResumeAfter(leaderSnapshot);
+            ResumeAfterSnapshot(leaderSnapshot);
         if (fields.IsMalformed || kind > 1 || index == 0 || (LastIndex != 0 && index > LastIndex + 1))
         {
-            throw segment.Damaged(kind > 1
+            throw segment.DamagedError(kind > 1
                 ? $"is an entry of kind {kind}, which no etcd up to {EtcdVersions.NewestKnown} writes"
                 : $"is not a valid entry after entry {LastIndex}");
         }
@@ -206,10 +206,10 @@ public sealed class EtcdLog
         if (index <= LastIndex)
         {
             _entries.RemoveAll(entry => entry.Index >= index);
-            _terms.RemoveAll(run => run.First >= index);
+            _termStarts.RemoveAll(termStart => termStart.First >= index);
         }
-        if (_terms.Count == 0 || _terms[^1].Term != term)
-            _terms.Add((index, term));
+        if (_termStarts.Count == 0 || _termStarts[^1].Term != term)
+            _termStarts.Add((index, term));
         FirstIndex = FirstIndex == 0 || index < FirstIndex ? index : FirstIndex;
         (LastIndex, LastTerm) = (index, term);
         EtcdLogEntry parsed = new(term, index, kind == 1, data);

@@ -13,29 +13,31 @@ internal sealed class EtcdLogWriter(Stream file)
     private uint _checksum;
 
     /// <summary>Begins the log of a member.</summary>
-    public void Begin(ulong node, ulong cluster)
+    public void WriteHeader(ulong node, ulong cluster)
     {
-        Write(RecordKind.Checksum, []);
-        Write(RecordKind.Metadata, new ProtoWriter().Number(1, node).Number(2, cluster).ToArray());
+        Write(EtcdWalRecordKind.Checksum, []);
+        Write(EtcdWalRecordKind.Metadata, new ProtoWriter().WriteNumber(1, node).WriteNumber(2, cluster).ToArray());
         WriteSnapshot(0, 0);
     }
 
-    public void WriteSnapshot(ulong index, ulong term) => Write(RecordKind.Snapshot, new ProtoWriter().Number(1, index).Number(2, term).ToArray());
+    public void WriteSnapshot(ulong index, ulong term) =>
+        Write(EtcdWalRecordKind.Snapshot, new ProtoWriter().WriteNumber(1, index).WriteNumber(2, term).ToArray());
 
     public void Write(EtcdLogEntry entry)
     {
-        ProtoWriter fields = new ProtoWriter().Number(1, entry.IsConfiguration ? 1u : 0).Number(2, entry.Term).Number(3, entry.Index);
-        Write(RecordKind.Entry, fields.Bytes(4, entry.Data.Span).ToArray());
+        ProtoWriter fields = new ProtoWriter().WriteNumber(1, entry.IsConfiguration ? 1u : 0).WriteNumber(2, entry.Term).WriteNumber(3, entry.Index);
+        Write(EtcdWalRecordKind.Entry, fields.WriteBytes(4, entry.Data.Span).ToArray());
     }
 
     public void Write(HardState state) =>
-        Write(RecordKind.State, new ProtoWriter().Number(1, state.Term).Number(2, state.Vote).Number(3, state.Commit).ToArray());
+        Write(
+            EtcdWalRecordKind.State, new ProtoWriter().WriteNumber(1, state.Term).WriteNumber(2, state.Vote).WriteNumber(3, state.Commit).ToArray());
 
-    private void Write(RecordKind kind, byte[] data)
+    private void Write(EtcdWalRecordKind kind, byte[] data)
     {
-        _checksum = kind == RecordKind.Checksum ? _checksum : Crc32C.Compute(_checksum, data);
-        ProtoWriter fields = new ProtoWriter().Number(1, (ulong)kind).Number(2, _checksum);
-        byte[] record = (kind == RecordKind.Checksum ? fields : fields.Bytes(3, data)).ToArray();
+        _checksum = kind == EtcdWalRecordKind.Checksum ? _checksum : Crc32C.Compute(_checksum, data);
+        ProtoWriter fields = new ProtoWriter().WriteNumber(1, (ulong)kind).WriteNumber(2, _checksum);
+        byte[] record = (kind == EtcdWalRecordKind.Checksum ? fields : fields.WriteBytes(3, data)).ToArray();
         int padding = (8 - (record.Length % 8)) % 8;
         Span<byte> length = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(length, (uint)record.Length | (padding == 0 ? 0 : (0x80UL | (uint)padding) << 56));

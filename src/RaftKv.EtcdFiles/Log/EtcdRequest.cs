@@ -61,7 +61,7 @@ public static class EtcdRequest
                 // The preconditions on the key's value, index and existence.
                 case 6 when !fields.Bytes.IsEmpty:
                 case 7 or 8 when fields.Number != 0:
-                    request = request with { RequiresKey = true };
+                    request = request with { IsConditional = true };
                     break;
                 case 9:
                     request = request with { ExpiresAt = (long)fields.Number };
@@ -70,7 +70,7 @@ public static class EtcdRequest
                     request = request with { IsRecursive = fields.Number != 0 };
                     break;
                 case 15:
-                    request = request with { Time = (long)fields.Number };
+                    request = request with { SyncTime = (long)fields.Number };
                     break;
             }
         }

@@ -10,7 +10,7 @@ internal readonly record struct V2StoreRequest(string Method, string Path, strin
     public bool IsDirectory { get; init; }
 
     /// <summary>Whether the request is conditional on the key's existence, value or index.</summary>
-    public bool RequiresKey { get; init; }
+    public bool IsConditional { get; init; }
 
     /// <summary>Whether the request also applies to everything below the path.</summary>
     public bool IsRecursive { get; init; }
@@ -19,5 +19,5 @@ internal readonly record struct V2StoreRequest(string Method, string Path, strin
     public long ExpiresAt { get; init; }
 
     /// <summary>For SYNC, the time up to which keys expire, in nanoseconds since 1970.</summary>
-    public long Time { get; init; }
+    public long SyncTime { get; init; }
 }

@@ -11,10 +11,10 @@ namespace RaftKv.EtcdFiles.Members;
 public sealed class EtcdMembership
 {
     private const string MembersPath = "/0/members/";
-    private const string AttributesName = "/attributes";
+    private const string AttributesSuffix = "/attributes";
     private const string VersionPath = "/0/version";
 
-    private enum ChangeKind
+    private enum ConfChangeKind
     {
         Add,
         Remove,
@@ -35,7 +35,7 @@ public sealed class EtcdMembership
     public string? Version { get; internal set; }
 
     /// <summary>The clients' keys in the v2 store. They are tracked here, because etcd stores the members in the v2 store too.</summary>
-    internal V2StoreKeys V2Keys { get; } = new();
+    internal V2StoreKeyTracker V2Keys { get; } = new();
 
     internal void Add(EtcdMemberInfo member) => _members[member.Id] = member;
 
@@ -73,19 +73,19 @@ public sealed class EtcdMembership
     {
         if (!entry.IsConfiguration || !_members.Values.Any(member => member.IsLearner))
             return null;
-        return ReadChange(entry.Data.Span) is (ChangeKind.AddLearner, ulong id, _) ? id : null;
+        return ReadChange(entry.Data.Span) is (ConfChangeKind.AddLearner, ulong id, _) ? id : null;
     }
 
-    private static (ChangeKind Kind, ulong Id, byte[] Context) ReadChange(ReadOnlySpan<byte> change)
+    private static (ConfChangeKind Kind, ulong Id, byte[] Context) ReadChange(ReadOnlySpan<byte> change)
     {
-        (ChangeKind kind, ulong id, byte[] context) = (ChangeKind.Add, 0, []);
+        (ConfChangeKind kind, ulong id, byte[] context) = (ConfChangeKind.Add, 0, []);
         ProtoReader fields = new(change);
         while (fields.MoveNext())
         {
             switch (fields.Field)
             {
                 case 2:
-                    kind = (ChangeKind)fields.Number;
+                    kind = (ConfChangeKind)fields.Number;
                     break;
                 case 3:
                     id = fields.Number;
@@ -100,12 +100,12 @@ public sealed class EtcdMembership
 
     private bool ApplyConfiguration(ReadOnlySpan<byte> change)
     {
-        (ChangeKind kind, ulong id, byte[] context) = ReadChange(change);
-        using JsonDocument? json = MemberJson.TryParse(context);
+        (ConfChangeKind kind, ulong id, byte[] context) = ReadChange(change);
+        using JsonDocument? json = EtcdMemberSerializer.TryParse(context);
         _members.TryGetValue(id, out EtcdMemberInfo? existing);
         if (_removed.Contains(id))
             return false;
-        if (kind == ChangeKind.Remove)
+        if (kind == ConfChangeKind.Remove)
         {
             if (existing is null)
                 return false;
@@ -114,7 +114,7 @@ public sealed class EtcdMembership
         }
         if (json is null)
             return false;
-        if (kind == ChangeKind.Add && MemberJson.IsTrue(json.RootElement, "isPromote"))
+        if (kind == ConfChangeKind.Add && EtcdMemberSerializer.IsTrue(json.RootElement, "isPromote"))
         {
             if (existing is not { IsLearner: true })
                 return false;
@@ -122,13 +122,13 @@ public sealed class EtcdMembership
             return true;
         }
         // An update changes only the peer URLs. The learner flag, the name and the client URLs are kept.
-        EtcdMemberInfo next = kind == ChangeKind.Update && existing is not null
-            ? existing with { PeerUrls = MemberJson.Read(existing, json.RootElement).PeerUrls }
-            : MemberJson.Read(new EtcdMemberInfo { Id = id, IsLearner = kind == ChangeKind.AddLearner }, json.RootElement);
-        bool isUrlInUse = _members.Values.Any(other => other.Id != id && other.PeerUrls.Intersect(next.PeerUrls).Any());
-        if (isUrlInUse || (kind == ChangeKind.Update) != existing is not null)
+        EtcdMemberInfo updated = kind == ConfChangeKind.Update && existing is not null
+            ? existing with { PeerUrls = EtcdMemberSerializer.Read(existing, json.RootElement).PeerUrls }
+            : EtcdMemberSerializer.Read(new EtcdMemberInfo { Id = id, IsLearner = kind == ConfChangeKind.AddLearner }, json.RootElement);
+        bool isUrlInUse = _members.Values.Any(other => other.Id != id && other.PeerUrls.Intersect(updated.PeerUrls).Any());
+        if (isUrlInUse || (kind == ConfChangeKind.Update) != existing is not null)
             return false;
-        _members[id] = next;
+        _members[id] = updated;
         return true;
     }
 
@@ -179,14 +179,17 @@ public sealed class EtcdMembership
             Version = value;
             return true;
         }
-        if (!path.StartsWith(MembersPath, StringComparison.Ordinal) || !path.EndsWith(AttributesName, StringComparison.Ordinal)
+        if (!path.StartsWith(MembersPath, StringComparison.Ordinal) || !path.EndsWith(AttributesSuffix, StringComparison.Ordinal)
             || !ulong.TryParse(
-                path[MembersPath.Length..^AttributesName.Length], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id))
+                path[MembersPath.Length..^AttributesSuffix.Length], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id))
             return false;
-        using JsonDocument? attributes = MemberJson.TryParse(System.Text.Encoding.UTF8.GetBytes(value));
+        using JsonDocument? attributes = EtcdMemberSerializer.TryParse(System.Text.Encoding.UTF8.GetBytes(value));
         return attributes is not null && TryUpdate(
             id, existing =>
-                MemberJson.Read(existing with { Name = "", ClientUrls = [] }, attributes.RootElement) with { PeerUrls = existing.PeerUrls });
+                EtcdMemberSerializer.Read(existing with { Name = "", ClientUrls = [] }, attributes.RootElement) with
+                {
+                    PeerUrls = existing.PeerUrls,
+                });
     }
 
     private bool TryUpdate(ulong id, Func<EtcdMemberInfo, EtcdMemberInfo> change)

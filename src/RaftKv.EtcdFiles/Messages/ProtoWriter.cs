@@ -8,22 +8,22 @@ internal sealed class ProtoWriter
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();
 
-    public ProtoWriter Number(int field, ulong value)
+    public ProtoWriter WriteNumber(int field, ulong value)
     {
-        Varint((ulong)field << 3);
-        Varint(value);
+        WriteVarint((ulong)field << 3);
+        WriteVarint(value);
         return this;
     }
 
-    public ProtoWriter Bytes(int field, ReadOnlySpan<byte> value)
+    public ProtoWriter WriteBytes(int field, ReadOnlySpan<byte> value)
     {
-        Varint(((ulong)field << 3) | 2);
-        Varint((ulong)value.Length);
+        WriteVarint(((ulong)field << 3) | 2);
+        WriteVarint((ulong)value.Length);
         _bytes.Write(value);
         return this;
     }
 
     public byte[] ToArray() => _bytes.WrittenSpan.ToArray();
 
-    private void Varint(ulong value) => _bytes.Advance(Varints.Write(_bytes.GetSpan(Varints.BytesMax), value));
+    private void WriteVarint(ulong value) => _bytes.Advance(Varints.Write(_bytes.GetSpan(Varints.BytesMax), value));
 }

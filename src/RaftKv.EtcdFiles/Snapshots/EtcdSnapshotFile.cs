@@ -9,7 +9,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
 {
     private const int DigestBytes = 32;
     private const int SectorBytes = 512;
-    private const int PieceBytes = 1 << 20;
+    private const int BufferBytes = 1 << 20;
 
     private readonly BoltFile _database;
     private readonly Dictionary<string, byte[]> _meta;
@@ -119,14 +119,14 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
                 path, "has no digest at its end: it is incomplete, or is a copied database. Save it again, or add --skip-hash-check.");
         }
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        byte[] piece = new byte[PieceBytes];
-        for (long done = 0; done < length;)
+        byte[] buffer = new byte[BufferBytes];
+        for (long hashedBytes = 0; hashedBytes < length;)
         {
-            int count = (int)Math.Min(piece.Length, length - done);
-            file.ReadExactly(piece, 0, count);
-            hash.AppendData(piece, 0, count);
-            done += count;
-            progress?.Invoke(done, length);
+            int count = (int)Math.Min(buffer.Length, length - hashedBytes);
+            file.ReadExactly(buffer, 0, count);
+            hash.AppendData(buffer, 0, count);
+            hashedBytes += count;
+            progress?.Invoke(hashedBytes, length);
         }
         byte[] storedDigest = new byte[DigestBytes];
         file.ReadExactly(storedDigest);

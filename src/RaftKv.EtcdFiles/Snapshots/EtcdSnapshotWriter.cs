@@ -24,7 +24,7 @@ public sealed class EtcdSnapshotWriter
         ArgumentNullException.ThrowIfNull(content);
         ArgumentNullException.ThrowIfNull(members);
         (_content, _members) = (content, members);
-        Layout = BoltWriter.Measure(Fill);
+        Layout = BoltWriter.Measure(WriteBuckets);
     }
 
     /// <summary>The size of the database in bytes, without the digest.</summary>
@@ -34,9 +34,9 @@ public sealed class EtcdSnapshotWriter
 
     /// <summary>Writes the database.</summary>
     /// <returns>The SHA-256 of the database. Appending it to the database makes a snapshot.</returns>
-    public byte[] Write(Stream output) => BoltWriter.Write(output, Layout, Fill);
+    public byte[] Write(Stream output) => BoltWriter.Write(output, Layout, WriteBuckets);
 
-    private void Fill(BoltWriter writer)
+    private void WriteBuckets(BoltWriter writer)
     {
         foreach (string bucket in EtcdDatabase.Buckets)
         {
@@ -44,13 +44,13 @@ public sealed class EtcdSnapshotWriter
             switch (bucket)
             {
                 case EtcdDatabase.Members:
-                    foreach (EtcdMemberInfo member in _members.OrderBy(member => Name(member), StringComparer.Ordinal))
-                        writer.Add(Encoding.ASCII.GetBytes(Name(member)), MemberJson.Write(member));
+                    foreach (EtcdMemberInfo member in _members.OrderBy(member => MemberKey(member), StringComparer.Ordinal))
+                        writer.Add(Encoding.ASCII.GetBytes(MemberKey(member)), EtcdMemberSerializer.Write(member));
                     break;
                 case EtcdDatabase.MembersRemoved:
                     break;
                 case EtcdDatabase.Meta:
-                    foreach ((string key, byte[] value) in Meta())
+                    foreach ((string key, byte[] value) in BuildMeta())
                         writer.Add(Encoding.ASCII.GetBytes(key), value);
                     break;
                 default:
@@ -62,21 +62,21 @@ public sealed class EtcdSnapshotWriter
     }
 
     // The log of a new directory has an entry for each member, all of term 1.
-    private SortedDictionary<string, byte[]> Meta()
+    private SortedDictionary<string, byte[]> BuildMeta()
     {
         SortedDictionary<string, byte[]> meta = new(StringComparer.Ordinal);
         foreach ((string key, byte[] value) in _content.Meta)
             meta[key] = value;
         if (_members.Count == 0)
             return meta;
-        meta["consistent_index"] = Number((ulong)_members.Count);
-        meta["term"] = Number(1);
+        meta["consistent_index"] = ToBigEndian((ulong)_members.Count);
+        meta["term"] = ToBigEndian(1);
         return meta;
     }
 
-    private static string Name(EtcdMemberInfo member) => member.Id.ToString("x", CultureInfo.InvariantCulture);
+    private static string MemberKey(EtcdMemberInfo member) => member.Id.ToString("x", CultureInfo.InvariantCulture);
 
-    private static byte[] Number(ulong value)
+    private static byte[] ToBigEndian(ulong value)
     {
         byte[] bytes = new byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(bytes, value);

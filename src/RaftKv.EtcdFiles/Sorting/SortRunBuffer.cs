@@ -7,47 +7,47 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <param name="bytes">The capacity. A version that exceeds it gets a run of its own.</param>
 internal sealed class SortRunBuffer(int bytes) : IDisposable
 {
-    private NativeBytes _memory = new(RoundUp(bytes));
-    private int _length;
+    private NativeMemoryBlock _memory = new(RoundUp(bytes));
+    private int _recordBytes;
 
     /// <summary>The number of versions.</summary>
     public int Count { get; private set; }
 
     /// <summary>The size of the buffer.</summary>
-    public int Bytes => _memory.Length;
+    public int CapacityBytes => _memory.Length;
 
     /// <summary>The heads. They are in order after <see cref="Sort"/>.</summary>
-    public Span<VersionHead> Heads =>
-        MemoryMarshal.Cast<byte, VersionHead>(_memory.Span[(_memory.Length - (Count * Unsafe.SizeOf<VersionHead>()))..]);
+    public Span<VersionSortKey> SortKeys =>
+        MemoryMarshal.Cast<byte, VersionSortKey>(_memory.Span[(_memory.Length - (Count * Unsafe.SizeOf<VersionSortKey>()))..]);
 
     /// <summary>Adds a version, if there is room.</summary>
-    public bool TryAdd(long revision, int order, bool isDeletion, ReadOnlySpan<byte> record)
+    public bool TryAdd(long revision, int subRevision, bool isDeletion, ReadOnlySpan<byte> record)
     {
-        long needed = _length + record.Length + ((Count + 1L) * Unsafe.SizeOf<VersionHead>());
+        long needed = _recordBytes + record.Length + ((Count + 1L) * Unsafe.SizeOf<VersionSortKey>());
         if (needed > _memory.Length)
         {
             if (Count > 0)
                 return false;
             _memory.Dispose();
-            _memory = new NativeBytes(RoundUp(checked((int)needed)));
+            _memory = new NativeMemoryBlock(RoundUp(checked((int)needed)));
         }
-        record.CopyTo(_memory.Span[_length..]);
+        record.CopyTo(_memory.Span[_recordBytes..]);
         Count++;
         // Heads grow downwards, so the newest is at index 0.
-        Heads[0] = new VersionHead(revision, order, isDeletion, _length, record.Length);
-        _length += record.Length;
+        SortKeys[0] = new VersionSortKey(revision, subRevision, isDeletion, _recordBytes, record.Length);
+        _recordBytes += record.Length;
         return true;
     }
 
-    public ReadOnlySpan<byte> RecordOf(VersionHead head) => _memory.Span.Slice(head.Start, head.Length);
+    public ReadOnlySpan<byte> RecordOf(VersionSortKey sortKey) => _memory.Span.Slice(sortKey.RecordOffset, sortKey.RecordLength);
 
     /// <summary>Prefaults the buffer.</summary>
     public void Prefault() => _memory.Prefault();
 
-    public void Sort() => Heads.Sort();
+    public void Sort() => SortKeys.Sort();
 
     /// <summary>Empties the buffer for reuse.</summary>
-    public void Clear() => (Count, _length) = (0, 0);
+    public void Clear() => (Count, _recordBytes) = (0, 0);
 
     public void Dispose() => _memory.Dispose();
 

@@ -4,7 +4,7 @@ namespace RaftKv.EtcdFiles.Sorting;
 internal abstract class SortRunCursor
 {
     /// <summary>The current version.</summary>
-    public VersionHead Head { get; protected set; }
+    public VersionSortKey CurrentKey { get; protected set; }
 
     /// <summary>Moves to the next version. Returns false at the end.</summary>
     public abstract bool MoveNext();

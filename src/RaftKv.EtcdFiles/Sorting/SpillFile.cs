@@ -7,9 +7,9 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <param name="folder">The folder for the file.</param>
 internal sealed class SpillFile(string folder) : IDisposable
 {
-    private const int WriteBytes = 1 << 20;
+    private const int WriteBufferBytes = 1 << 20;
 
-    private byte[] _buffer = new byte[WriteBytes];
+    private byte[] _buffer = new byte[WriteBufferBytes];
     private int _bufferedBytes;
     private FileStream? _file;
     private long _length;
@@ -22,13 +22,13 @@ internal sealed class SpillFile(string folder) : IDisposable
     /// <exception cref="UnauthorizedAccessException">The file cannot be created in the folder.</exception>
     public (long Heads, long Records, long End) Append(SortRunBuffer run)
     {
-        long heads = _length;
-        WriteBuffered(MemoryMarshal.AsBytes(run.Heads));
-        long records = _length + _bufferedBytes;
-        foreach (VersionHead head in run.Heads)
-            WriteBuffered(run.RecordOf(head));
+        long keysOffset = _length;
+        WriteBuffered(MemoryMarshal.AsBytes(run.SortKeys));
+        long recordsOffset = _length + _bufferedBytes;
+        foreach (VersionSortKey sortKey in run.SortKeys)
+            WriteBuffered(run.RecordOf(sortKey));
         FlushBuffer();
-        return (heads, records, _length);
+        return (keysOffset, recordsOffset, _length);
     }
 
     /// <summary>Reads exactly enough bytes to fill the destination.</summary>
@@ -86,10 +86,10 @@ internal sealed class SpillFile(string folder) : IDisposable
             BufferSize = 0,
             Options = OperatingSystem.IsWindows() ? FileOptions.DeleteOnClose : FileOptions.None,
         };
-        FileStream file = PrivateFiles.Open(path, options);
+        FileStream file = OwnerOnlyFiles.Open(path, options);
         // On Unix, an open file can be unlinked, and then disappears when it is closed.
         if (!OperatingSystem.IsWindows())
-            BusyFiles.Delete(path);
+            RetryingFileOperations.Delete(path);
         return file;
     }
 }

@@ -9,57 +9,57 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// file.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VersionSorter : IEntryTarget, IDisposable
+public sealed class VersionSorter : IBoltEntrySink, IDisposable
 {
-    private const int PartBytes = 16 << 20;
+    private const int DefaultRunBytes = 16 << 20;
 
     // The total read-ahead for all runs in the file.
     private const int TotalReadAheadBytes = 48 << 20;
     private const int ReadAheadBytesMax = 512 << 10;
-    private const int HeadsReadAheadMax = 16 << 10;
+    private const int KeyReadAheadBytesMax = 16 << 10;
 
-    private readonly SortingMemory _memory;
+    private readonly SortMemoryBudget _memoryBudget;
     private readonly SpillFile _file;
-    private readonly int _partBytes;
+    private readonly int _runBytes;
     private readonly List<SortRunBuffer> _memoryRuns = [];
     private readonly List<(long Heads, long Records, long End, int Count)> _fileRuns = [];
     private SortRunBuffer _currentRun;
     private SortRunBuffer? _spareRun;
-    private Task _sorting = Task.CompletedTask;
+    private Task _sortTask = Task.CompletedTask;
 
     /// <summary>Creates an empty sorter.</summary>
     /// <param name="folder">The folder for a temporary file.</param>
     /// <param name="partBytes">The size of a run, which is sorted while the next one fills. Default 16 MiB.</param>
-    public VersionSorter(string folder, int partBytes = PartBytes)
-        : this(folder, partBytes, SortingMemory.Shared)
+    public VersionSorter(string folder, int partBytes = DefaultRunBytes)
+        : this(folder, partBytes, SortMemoryBudget.Shared)
     {
     }
 
     /// <summary>Creates a sorter that writes all full runs to the file, and so needs the memory of at most four runs.</summary>
     /// <inheritdoc cref="VersionSorter(string, int)"/>
-    public static VersionSorter OnDisk(string folder, int partBytes) => new(folder, partBytes, new SortingMemory(0));
+    public static VersionSorter OnDisk(string folder, int partBytes) => new(folder, partBytes, new SortMemoryBudget(0));
 
-    internal VersionSorter(string folder, int partBytes, SortingMemory memory)
+    internal VersionSorter(string folder, int partBytes, SortMemoryBudget memory)
     {
-        (_file, _partBytes, _memory) = (new SpillFile(folder), partBytes, memory);
+        (_file, _runBytes, _memoryBudget) = (new SpillFile(folder), partBytes, memory);
         _currentRun = new SortRunBuffer(partBytes);
     }
 
     /// <inheritdoc/>
-    void IEntryTarget.Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    void IBoltEntrySink.Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        if (!EtcdDatabase.TryReadPlace(key, out long revision, out long order, out bool isDeletion))
+        if (!EtcdDatabase.TryReadPlace(key, out long revision, out long subRevision, out bool isDeletion))
             throw new ArgumentException("The database key does not encode a valid revision.", nameof(key));
-        if (_currentRun.TryAdd(revision, checked((int)order), isDeletion, value))
+        if (_currentRun.TryAdd(revision, checked((int)subRevision), isDeletion, value))
             return;
         FinishRun();
-        _currentRun.TryAdd(revision, (int)order, isDeletion, value);
+        _currentRun.TryAdd(revision, (int)subRevision, isDeletion, value);
     }
 
     /// <summary>Finishes adding versions, and frees the spare buffer.</summary>
     public void Complete()
     {
-        _sorting.GetAwaiter().GetResult();
+        _sortTask.GetAwaiter().GetResult();
         _spareRun?.Dispose();
         _spareRun = null;
         _currentRun.Sort();
@@ -71,21 +71,21 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
     {
         ArgumentNullException.ThrowIfNull(writer);
         Span<byte> key = stackalloc byte[EtcdDatabase.RevisionKeyBytesMax];
-        PriorityQueue<SortRunCursor, VersionHead> runs = OpenRuns(writer.IsMeasuring);
+        PriorityQueue<SortRunCursor, VersionSortKey> runs = OpenRuns(writer.IsMeasuring);
         (long Revision, int Order)? last = null;
-        while (runs.TryPeek(out SortRunCursor? run, out VersionHead head))
+        while (runs.TryPeek(out SortRunCursor? run, out VersionSortKey sortKey))
         {
-            if ((head.Revision, head.Order) != last)
+            if ((sortKey.Revision, sortKey.SubRevision) != last)
             {
-                int length = EtcdDatabase.WritePlace(key, head.Revision, head.Order, head.IsDeletion);
+                int length = EtcdDatabase.WritePlace(key, sortKey.Revision, sortKey.SubRevision, sortKey.IsDeletion);
                 if (writer.IsMeasuring)
-                    writer.AddLength(key[..length], head.Length);
+                    writer.AddLengthOnly(key[..length], sortKey.RecordLength);
                 else
                     writer.Add(key[..length], run.ReadRecord());
-                last = (head.Revision, head.Order);
+                last = (sortKey.Revision, sortKey.SubRevision);
             }
             if (run.MoveNext())
-                runs.DequeueEnqueue(run, run.Head);
+                runs.DequeueEnqueue(run, run.CurrentKey);
             else
                 runs.Dequeue();
         }
@@ -95,55 +95,55 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
     public void Dispose()
     {
         // Wait without rethrowing. The caller has already seen any failure, or has abandoned the sort.
-        Task.WaitAny(_sorting);
+        Task.WaitAny(_sortTask);
         _file.Dispose();
         _currentRun.Dispose();
         _spareRun?.Dispose();
         foreach (SortRunBuffer run in _memoryRuns)
         {
-            _memory.Return(run.Bytes);
+            _memoryBudget.Release(run.CapacityBytes);
             run.Dispose();
         }
         _memoryRuns.Clear();
     }
 
-    private PriorityQueue<SortRunCursor, VersionHead> OpenRuns(bool isMeasuring)
+    private PriorityQueue<SortRunCursor, VersionSortKey> OpenRuns(bool isMeasuring)
     {
-        int readAhead = Math.Min((int)Math.Min(TotalReadAheadBytes, 3L * _partBytes / 2) / Math.Max(1, _fileRuns.Count), ReadAheadBytesMax);
+        int readAhead = Math.Min((int)Math.Min(TotalReadAheadBytes, 3L * _runBytes / 2) / Math.Max(1, _fileRuns.Count), ReadAheadBytesMax);
         IEnumerable<SortRunCursor> runs =
         [
-            new MemoryRunCursor(_currentRun),
-            .. _memoryRuns.Select(run => new MemoryRunCursor(run)),
-            .. _fileRuns.Select(run => new FileRunCursor(
-                new SpillRangeReader(_file, run.Heads, run.Records, Math.Min(readAhead / 4, HeadsReadAheadMax)),
+            new MemorySortRunCursor(_currentRun),
+            .. _memoryRuns.Select(run => new MemorySortRunCursor(run)),
+            .. _fileRuns.Select(run => new FileSortRunCursor(
+                new SpillRangeReader(_file, run.Heads, run.Records, Math.Min(readAhead / 4, KeyReadAheadBytesMax)),
                 isMeasuring ? null : new SpillRangeReader(_file, run.Records, run.End, readAhead),
                 run.Count)),
         ];
-        return new PriorityQueue<SortRunCursor, VersionHead>(runs.Where(run => run.MoveNext()).Select(run => (run, run.Head)));
+        return new PriorityQueue<SortRunCursor, VersionSortKey>(runs.Where(run => run.MoveNext()).Select(run => (run, run.CurrentKey)));
     }
 
     // Sorts the run on a new thread, because a new thread inherits the caller's priority, which a thread pool thread would not.
     private void FinishRun()
     {
-        _sorting.GetAwaiter().GetResult();
-        SortRunBuffer full = _currentRun;
-        (_currentRun, _spareRun) = (_spareRun ?? new SortRunBuffer(_partBytes), null);
-        _sorting = Task.Factory.StartNew(() => Sort(full), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        _sortTask.GetAwaiter().GetResult();
+        SortRunBuffer fullRun = _currentRun;
+        (_currentRun, _spareRun) = (_spareRun ?? new SortRunBuffer(_runBytes), null);
+        _sortTask = Task.Factory.StartNew(() => Sort(fullRun), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
     private void Sort(SortRunBuffer run)
     {
         run.Sort();
-        if (_memory.TryTake(run.Bytes))
+        if (_memoryBudget.TryReserve(run.CapacityBytes))
         {
             _memoryRuns.Add(run);
-            _spareRun = new SortRunBuffer(_partBytes);
+            _spareRun = new SortRunBuffer(_runBytes);
             _spareRun.Prefault();
             return;
         }
         _spareRun = run;
-        (long heads, long records, long end) = _file.Append(run);
-        _fileRuns.Add((heads, records, end, run.Count));
+        (long keysOffset, long recordsOffset, long end) = _file.Append(run);
+        _fileRuns.Add((keysOffset, recordsOffset, end, run.Count));
         run.Clear();
     }
 }

@@ -17,10 +17,10 @@ namespace RaftKv.Hosting.HttpPort;
 internal sealed class DeferredStopServer : IServer
 {
     // How long aborted requests get to end. Kestrel allows the same.
-    private static readonly TimeSpan AbortTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan AbortTimeout = TimeSpan.FromSeconds(1);
 
     private readonly IServer _kestrel;
-    private readonly PeerEndpoint _endpoint;
+    private readonly PeerUpgradeMiddleware _endpoint;
     private readonly TimeSpan _shutdownTimeout;
 
     // A separate shutdown timer. The host disposes of its own when its stop ends, while Kestrel may still be sending the last responses.
@@ -28,7 +28,7 @@ internal sealed class DeferredStopServer : IServer
 
     private DeferredStopServer(IServer kestrel, IServiceProvider services)
     {
-        (_kestrel, _endpoint) = (kestrel, services.GetRequiredService<PeerEndpoint>());
+        (_kestrel, _endpoint) = (kestrel, services.GetRequiredService<PeerUpgradeMiddleware>());
         _shutdownTimeout = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
         // Callbacks run newest first. The stores register theirs later, so they close before this one runs.
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped.Register(() => _ = CloseAsync());
@@ -63,14 +63,14 @@ internal sealed class DeferredStopServer : IServer
             return;
         }
         _deadline ??= new CancellationTokenSource(_shutdownTimeout, TimeProvider.System);
-        await _endpoint.HandOverAsync(_shutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _endpoint.PrepareStopAsync(_shutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Task drained = _endpoint.DrainAsync();
         await drained.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (drained.IsCompleted)
             return;
         // The shutdown timeout has passed. Abort the requests, but keep the members connected, because other services must still release locks.
         _endpoint.AbortRequests();
-        await drained.WaitAsync(AbortTime, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await drained.WaitAsync(AbortTimeout, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // Does nothing: the service container disposes of Kestrel, and Kestrel's Dispose waits until it has stopped.

@@ -7,10 +7,10 @@ namespace RaftKv.Hosting.Jobs;
 
 /// <summary>One call of a job's code, and its span. The call has its own pool thread, so that code that blocks can be abandoned too.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "A source without a timer holds nothing, and an abandoned call still uses its token.")]
-internal sealed class JobAttempt(string job, JobRun run)
+internal sealed class JobAttempt(string jobName, JobRun run)
 {
     private readonly CancellationTokenSource _cancellation = new();
-    private readonly TaskCompletionSource<Exception?> _returned = new();
+    private readonly TaskCompletionSource<Exception?> _completion = new();
     private Activity? _span;
 
     public JobRun Run => run;
@@ -18,16 +18,16 @@ internal sealed class JobAttempt(string job, JobRun run)
     public bool IsCanceled => _cancellation.IsCancellationRequested;
 
     /// <summary>Completes when the job's code has ended, with its exception or null.</summary>
-    public Task<Exception?> Returned => _returned.Task;
+    public Task<Exception?> Completion => _completion.Task;
 
     public void Start(Func<JobRun, CancellationToken, Task> work, Scheduler scheduler)
     {
-        Activity? background = Activity.Current;
+        Activity? previousActivity = Activity.Current;
         Activity.Current = null;
-        _span = NodeActivities.Source.StartActivity($"job {job}")?.SetTag("raftkv.job.name", job)
-            .SetTag("raftkv.job.due_time", JobKeys.Format(run.DueTime)).SetTag("raftkv.job.fencing_token", run.FencingToken);
+        _span = NodeActivities.Source.StartActivity($"job {jobName}")?.SetTag("raftkv.job.name", jobName)
+            .SetTag("raftkv.job.due_time", JobKeys.FormatTime(run.DueTime)).SetTag("raftkv.job.fencing_token", run.FencingToken);
         ExecutionContext? context = ExecutionContext.Capture();
-        Activity.Current = background;
+        Activity.Current = previousActivity;
         scheduler.Post(() => _ = CallAsync(work, context));
     }
 
@@ -39,7 +39,7 @@ internal sealed class JobAttempt(string job, JobRun run)
 
     public void End()
     {
-        run.End();
+        run.SealWrites();
         _span?.Dispose();
     }
 
@@ -57,6 +57,6 @@ internal sealed class JobAttempt(string job, JobRun run)
         {
             failure = thrown;
         }
-        _returned.SetResult(failure);
+        _completion.SetResult(failure);
     }
 }

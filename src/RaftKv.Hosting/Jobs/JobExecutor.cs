@@ -19,46 +19,47 @@ internal sealed class JobExecutor(
     private static readonly TimeSpan CommitRetryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BackoffMax = TimeSpan.FromMinutes(5);
 
-    private readonly JobSupervisor _supervisor = new(store, job, work, clock, logger);
+    private readonly JobAttemptSupervisor _supervisor = new(store, job, work, clock, logger);
 
     /// <summary>After a failed attempt, completes when the next one may start.</summary>
-    public Task? Backoff { get; private set; }
+    public Task? BackoffTask { get; private set; }
 
     /// <summary>Clears a backoff that has passed or is no longer needed. Returns whether a retry is due.</summary>
-    public bool EndBackoff(JobState? state)
+    public bool TryEndBackoff(JobState? state)
     {
         if (state?.Unfinished is null)
-            Backoff = null;
+            BackoffTask = null;
         bool isRetryRequested = state is { NextRetry: null, Attempt: null };
-        if (Backoff is null || !(Backoff.IsCompleted || isRetryRequested))
+        if (BackoffTask is null || !(BackoffTask.IsCompleted || isRetryRequested))
             return false;
-        Backoff = null;
+        BackoffTask = null;
         return true;
     }
 
-    /// <param name="started">The stored state, with an unfinished due time.</param>
+    /// <param name="startedState">The stored state, with an unfinished due time.</param>
     /// <param name="revision">The revision at which that state was stored.</param>
     /// <param name="registration">This replica's registration.</param>
-    /// <param name="observe">Receives the job's keys when they change during the attempt.</param>
+    /// <param name="onSnapshot">Receives the job's keys when they change during the attempt.</param>
     /// <param name="stopping">Canceled when the application stops.</param>
     /// <returns>False if the attempt was interrupted, so that another replica should make the next one.</returns>
-    public async Task<bool> RunAsync(JobState started, long revision, WaitEntry registration, Action<JobSnapshot> observe, CancellationToken stopping)
+    public async Task<bool> RunAsync(
+        JobState startedState, long revision, WaitEntry registration, Action<JobSnapshot> onSnapshot, CancellationToken stopping)
     {
-        JobRun run = new(started.Unfinished!.Value, revision);
+        JobRun run = new(startedState.Unfinished!.Value, revision);
         JobAttempt attempt = new(job.Name, run);
         try
         {
-            await _supervisor.RunAsync(attempt, registration.Lease, observe, stopping).ConfigureAwait(false);
-            Transaction writes = run.End();
-            if (started.Triggered is not null)
-                writes = writes.Then(Operation.Delete(job.Keys.Trigger));
-            JobState completed = started.Complete(job.ScheduleOf(started), run.DueTime, clock.GetUtcNow());
+            await _supervisor.RunAsync(attempt, registration.Lease, onSnapshot, stopping).ConfigureAwait(false);
+            Transaction writes = run.SealWrites();
+            if (startedState.Triggered is not null)
+                writes = writes.Then(Operation.Delete(job.Keys.TriggerKey));
+            JobState completed = startedState.Complete(job.ScheduleOf(startedState), run.DueTime, clock.GetUtcNow());
             if (await CommitAsync(completed, revision, writes, registration).ConfigureAwait(false))
                 JobLog.Completed(logger, job.Name, run.DueTime);
-            else if (await IsCurrentAsync(revision, registration).ConfigureAwait(false))
+            else if (await IsStateUnchangedAsync(revision, registration).ConfigureAwait(false))
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
         }
-        catch (OperationCanceledException canceled) when (attempt.IsCanceled || registration.Lease.Lost.IsCancellationRequested)
+        catch (OperationCanceledException canceled) when (attempt.IsCanceled || registration.Lease.LostToken.IsCancellationRequested)
         {
             attempt.RecordFailure(canceled);
             JobLog.Interrupted(logger, job.Name, run.DueTime);
@@ -67,7 +68,8 @@ internal sealed class JobExecutor(
         catch (Exception failure)
         {
             attempt.RecordFailure(failure);
-            await CommitAsync(Fail(started, run.DueTime, failure), revision, Transaction.Always(), registration).ConfigureAwait(false);
+            await CommitAsync(
+                BeginRetryBackoff(startedState, run.DueTime, failure), revision, Transaction.Always(), registration).ConfigureAwait(false);
         }
         finally
         {
@@ -76,38 +78,39 @@ internal sealed class JobExecutor(
         return true;
     }
 
-    private JobState Fail(JobState started, DateTimeOffset due, Exception failure)
+    private JobState BeginRetryBackoff(JobState startedState, DateTimeOffset due, Exception failure)
     {
-        TimeSpan backoff = Node.Threads.Backoff.Delay(TimeSpan.FromSeconds(1), BackoffMax, started.Failures + 1L);
+        TimeSpan backoff = Node.Threads.Backoff.Delay(TimeSpan.FromSeconds(1), BackoffMax, startedState.Failures + 1L);
         DateTimeOffset now = clock.GetUtcNow();
-        Backoff = Task.Delay(backoff, clock, CancellationToken.None);
+        BackoffTask = Task.Delay(backoff, clock, CancellationToken.None);
         JobLog.Failed(logger, job.Name, due, backoff, failure);
         string error = $"{failure.GetType().Name}: {failure.Message}";
-        return started.WithRetry(now + backoff) with
+        return startedState.WithRetry(now + backoff) with
         {
-            Failures = started.Failures + 1,
+            Failures = startedState.Failures + 1,
             Attempt = null,
             LastFailure = new JobState.RunResult(due, now, string.Concat(error.EnumerateRunes().Take(ErrorLengthMax))),
         };
     }
 
-    private async Task<bool> IsCurrentAsync(long revision, WaitEntry registration) =>
-        (await store.GetAsync(job.Keys.State, cancellationToken: registration.Lease.Ended).ConfigureAwait(false))?.ModRevision == revision;
+    private async Task<bool> IsStateUnchangedAsync(long revision, WaitEntry registration) =>
+        (await store.GetAsync(job.Keys.StateKey, cancellationToken: registration.Lease.EndedToken).ConfigureAwait(false))?.ModRevision == revision;
 
     // Tries at least once even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
     private async Task<bool> CommitAsync(JobState outcome, long revision, Transaction writes, WaitEntry registration)
     {
-        Transaction commit = Transaction.When([Compare.ModRevision(job.Keys.State).Equal(revision), .. writes.Compares])
-            .Then([Operation.Put(job.Keys.State, outcome.Write(), null), .. writes.Success]);
+        Transaction commit = Transaction.When([Compare.ModRevision(job.Keys.StateKey).Equal(revision), .. writes.Compares])
+            .Then([Operation.Put(job.Keys.StateKey, outcome.Serialize(), null), .. writes.Success]);
         for (int attempt = 1; ; attempt++)
         {
             try
             {
                 return await store.TryCommitAsync(commit, CancellationToken.None).ConfigureAwait(false) is null or { Succeeded: true };
             }
-            catch (RaftKvException failure) when (TransientFailures.IsTransient(store, failure) && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (FailureClassifier.IsTransient(store, failure) && attempt < CommitAttemptsMax)
             {
-                await Task.Delay(CommitRetryInterval, StoreEnvironment.TimeOf(store), CancellationToken.None).WaitAsync(registration.Lease.Ended)
+                await Task.Delay(CommitRetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None)
+                    .WaitAsync(registration.Lease.EndedToken)
                     .ConfigureAwait(false);
             }
         }

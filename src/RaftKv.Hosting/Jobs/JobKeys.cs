@@ -7,26 +7,26 @@ namespace RaftKv.Hosting.Jobs;
 /// <remarks>An operator's requests have their own keys, because release 0.3 drops unknown properties when it writes the state.</remarks>
 internal sealed record JobKeys(string Name)
 {
-    public const string Root = "raftkv/jobs/";
+    public const string RootPrefix = "raftkv/jobs/";
 
-    public KeyRange All => KeyRange.Prefix($"{Root}{Name}/");
+    public KeyRange All => KeyRange.Prefix($"{RootPrefix}{Name}/");
 
-    public string State => $"{Root}{Name}/state";
+    public string StateKey => $"{RootPrefix}{Name}/state";
 
-    public string Paused => $"{Root}{Name}/paused";
+    public string PausedKey => $"{RootPrefix}{Name}/paused";
 
     /// <summary>Holds the due time of an extra run, until that run is completed.</summary>
-    public string Trigger => $"{Root}{Name}/trigger";
+    public string TriggerKey => $"{RootPrefix}{Name}/trigger";
 
     /// <summary>The service name under which the job's replicas register.</summary>
-    public string Replicas => $"{Root}{Name}/replicas";
+    public string ReplicaServiceName => $"{RootPrefix}{Name}/replicas";
 
-    public static string Format(DateTimeOffset time) => time.ToString("O", CultureInfo.InvariantCulture);
+    public static string FormatTime(DateTimeOffset time) => time.ToString("O", CultureInfo.InvariantCulture);
 
     /// <summary>Reads the time that a registration or a trigger begins with.</summary>
     public static DateTimeOffset? TimeOf(KeyValue? pair) =>
         pair is not null && Utf8Parser.TryParse(pair.Value.Span, out DateTimeOffset time, out _, 'O') ? time : null;
 
     /// <summary>Reads the replica's name from its registration. Returns null for a replica of release 0.3.</summary>
-    public static string? ReplicaOf(KeyValue registration) => registration.ValueText.Split(' ', 2) is [_, var name] ? name : null;
+    public static string? ReplicaNameOf(KeyValue registration) => registration.ValueText.Split(' ', 2) is [_, var name] ? name : null;
 }

@@ -8,8 +8,8 @@ namespace RaftKv.Hosting.Jobs;
 /// change the decision, so an old reading is still valid.
 /// </remarks>
 /// <param name="job">The job.</param>
-/// <param name="timers">The store's clock, which runs even if the application's clock is a fake.</param>
-internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
+/// <param name="storeClock">The store's clock, which runs even if the application's clock is a fake.</param>
+internal sealed class JobPlanner(JobDefinition job, TimeProvider storeClock)
 {
     // How long a lone replica waits for its peers. After an outage, replicas register one by one, and the first may have a wrong clock.
     private static readonly TimeSpan PeerTimeout = TimeSpan.FromSeconds(5);
@@ -26,7 +26,8 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
     /// <param name="age">How long ago a new job was started. Its due times count from then.</param>
     /// <param name="trigger">The due time of a requested extra run, or null.</param>
     /// <returns>The state to store, or null to wait. If it has an unfinished due time, storing it starts an attempt.</returns>
-    public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> peerClocks, TimeSpan age, DateTimeOffset? trigger)
+    public JobState? DecideNextState(
+        JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> peerClocks, TimeSpan age, DateTimeOffset? trigger)
     {
         DateTimeOffset[] clocks = [.. peerClocks.Append(now).Order()];
         // If exactly half of the clocks are far behind the job's cursor, ignore that half. Otherwise one bad clock out of two could stop the job.
@@ -34,7 +35,7 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
             clocks = clocks[(clocks.Length / 2)..];
         DateTimeOffset majorityTime = MajorityClock.MajorityTime(clocks);
         bool needsPeers = clocks.Length == 1 && state is not null && (state.HasPeers || state.IsAheadOf(majorityTime));
-        _aloneSince = needsPeers ? _aloneSince ?? timers.GetTimestamp() : null;
+        _aloneSince = needsPeers ? _aloneSince ?? storeClock.GetTimestamp() : null;
 
         if (state is null)
         {
@@ -50,7 +51,7 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
             return state with { RetryAt = null };
         if ((state.Triggered?.DueTime ?? trigger) is { } requested)
             return state with { Triggered = new JobState.ExtraRun(job.ScheduleOf(state).InZone(requested)) };
-        if (_aloneSince is { } since && timers.GetElapsedTime(since) < PeerTimeout)
+        if (_aloneSince is { } since && storeClock.GetElapsedTime(since) < PeerTimeout)
             return null;
         if (clocks.Length == 1 && state.HasPeers)
             return state with { HasPeers = false };
@@ -66,11 +67,11 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
     // A changed schedule takes effect when this replica first sees it. Runs that were due under the old schedule until then still happen.
     private JobState? Advance(JobState state, DateTimeOffset majorityTime)
     {
-        bool isChanged = state.Schedule != job.Schedule.Definition;
-        DateTimeOffset until = isChanged && _scheduleChangedAt < majorityTime ? _scheduleChangedAt.Value : majorityTime;
-        _scheduleChangedAt = isChanged ? until : null;
+        bool isScheduleChanged = state.Schedule != job.Schedule.Definition;
+        DateTimeOffset until = isScheduleChanged && _scheduleChangedAt < majorityTime ? _scheduleChangedAt.Value : majorityTime;
+        _scheduleChangedAt = isScheduleChanged ? until : null;
         if (state.FindDue(job.ScheduleOf(state), until, job.Missed) is { } due)
             return state with { Pending = due };
-        return isChanged ? state with { Schedule = job.Schedule.Definition, Cursor = until > state.Cursor ? until : state.Cursor } : null;
+        return isScheduleChanged ? state with { Schedule = job.Schedule.Definition, Cursor = until > state.Cursor ? until : state.Cursor } : null;
     }
 }

@@ -10,14 +10,14 @@ internal sealed class JobSchedule
     private static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan IntervalMax = TimeSpan.FromDays(3653);
 
-    private readonly Func<DateTimeOffset, DateTimeOffset?> _next;
+    private readonly Func<DateTimeOffset, DateTimeOffset?> _nextDue;
     private readonly TimeZoneInfo _zone;
 
     private JobSchedule(ScheduleDefinition definition)
     {
         Definition = definition;
         _zone = definition.Interval is null ? FindZone(definition.TimeZone ?? "") : TimeZoneInfo.Utc;
-        _next = definition.Interval is { } interval ? Every(interval) : Parse(definition.Cron ?? "", _zone);
+        _nextDue = definition.Interval is { } interval ? FromInterval(interval) : FromCron(definition.Cron ?? "", _zone);
     }
 
     public ScheduleDefinition Definition { get; }
@@ -38,7 +38,7 @@ internal sealed class JobSchedule
     }
 
     /// <summary>The first due time after a time, or null if there is none.</summary>
-    public DateTimeOffset? Next(DateTimeOffset after) => _next(after);
+    public DateTimeOffset? NextDue(DateTimeOffset after) => _nextDue(after);
 
     /// <summary>Gives a time the offset of the schedule's time zone.</summary>
     public DateTimeOffset InZone(DateTimeOffset time) => TimeZoneInfo.ConvertTime(time, _zone);
@@ -47,21 +47,21 @@ internal sealed class JobSchedule
     public string DescribeNext(DateTimeOffset after)
     {
         List<string> times = [];
-        for (DateTimeOffset? due = Next(after); due is { } time && times.Count < 3; due = Next(time))
+        for (DateTimeOffset? due = NextDue(after); due is { } time && times.Count < 3; due = NextDue(time))
             times.Add(time.ToString("ddd yyyy-MM-dd HH:mm:ss.FFF zzz", CultureInfo.InvariantCulture));
         return string.Join(", ", times);
     }
 
     /// <summary>The last due time in the range (after, until], or null if there is none.</summary>
-    /// <remarks>A binary search over <see cref="Next"/>, so that both agree around a change of daylight saving time.</remarks>
-    public DateTimeOffset? Last(DateTimeOffset after, DateTimeOffset until)
+    /// <remarks>A binary search over <see cref="NextDue"/>, so that both agree around a change of daylight saving time.</remarks>
+    public DateTimeOffset? LastDue(DateTimeOffset after, DateTimeOffset until)
     {
         DateTimeOffset? last = null;
         DateTimeOffset upper = until;
-        while (Next(last ?? after) is { } next && next <= until)
+        while (NextDue(last ?? after) is { } next && next <= until)
         {
             DateTimeOffset middle = next.ToUniversalTime() + (upper - next) / 2;
-            if (Next(middle) is { } later && later <= until)
+            if (NextDue(middle) is { } later && later <= until)
                 last = later;
             else
                 (last, upper) = (next, middle);
@@ -69,7 +69,7 @@ internal sealed class JobSchedule
         return last;
     }
 
-    private static Func<DateTimeOffset, DateTimeOffset?> Every(TimeSpan interval)
+    private static Func<DateTimeOffset, DateTimeOffset?> FromInterval(TimeSpan interval)
     {
         if (interval < IntervalMin || interval > IntervalMax)
             throw new FormatException($"The interval is {interval}, but must be between 100 ms and ten years.");
@@ -99,13 +99,13 @@ internal sealed class JobSchedule
         return TimeZoneInfo.TryFindSystemTimeZoneById(example, out _) ? advice : $"{advice} The machine has no time zone data, so install tzdata.";
     }
 
-    private static Func<DateTimeOffset, DateTimeOffset?> Parse(string cron, TimeZoneInfo zone)
+    private static Func<DateTimeOffset, DateTimeOffset?> FromCron(string cron, TimeZoneInfo zone)
     {
-        CronText text = new(cron);
+        CronSyntaxAnalyzer syntax = new(cron);
         CronExpression expression;
         try
         {
-            expression = CronExpression.Parse(cron, text.HasSeconds ? CronFormat.IncludeSeconds : CronFormat.Standard);
+            expression = CronExpression.Parse(cron, syntax.HasSeconds ? CronFormat.IncludeSeconds : CronFormat.Standard);
         }
         catch (Exception invalid) when (invalid is FormatException or ArgumentException or MissingSeedException)
         {
@@ -115,6 +115,6 @@ internal sealed class JobSchedule
         }
         if (expression.GetNextOccurrence(DateTimeOffset.UnixEpoch, TimeZoneInfo.Utc) is null)
             throw new FormatException($"The cron expression '{cron}' is never due. Check its day and month.");
-        return new ZonedCron(expression, zone, text.IsPeriodic).Next;
+        return new ZonedCronSchedule(expression, zone, syntax.IsPeriodic).NextDue;
     }
 }

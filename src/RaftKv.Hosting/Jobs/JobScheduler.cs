@@ -11,18 +11,18 @@ namespace RaftKv.Hosting.Jobs;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="job">The job.</param>
-/// <param name="replica">The name of this replica, for operators.</param>
+/// <param name="replicaName">The name of this replica, for operators.</param>
 /// <param name="work">The application's code.</param>
 /// <param name="clock">The application's clock, for due times and backoff.</param>
 /// <param name="logger">The log.</param>
 internal sealed class JobScheduler(
-    IKeyValueStore store, JobDefinition job, string replica, Func<JobRun, CancellationToken, Task> work, TimeProvider clock, ILogger logger)
+    IKeyValueStore store, JobDefinition job, string replicaName, Func<JobRun, CancellationToken, Task> work, TimeProvider clock, ILogger logger)
 {
     // The wall clock can jump while a timer runs, so it is read this often.
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly TimeProvider _timers = StoreEnvironment.TimeOf(store);
+    private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
     private readonly JobExecutor _executor = new(store, job, work, clock, logger);
     private readonly Lock _lock = new();
     private volatile JobSnapshot? _snapshot;
@@ -30,7 +30,7 @@ internal sealed class JobScheduler(
 
     // When the host created this scheduler. Set to null once the job has a stored state, so that a job whose state is deleted restarts from the time
     // of the deletion.
-    private (DateTimeOffset Time, long Timestamp)? _start = (clock.GetUtcNow(), clock.GetTimestamp());
+    private (DateTimeOffset Time, long Timestamp)? _startedAt = (clock.GetUtcNow(), clock.GetTimestamp());
 
     public JobDefinition Job => job;
 
@@ -49,7 +49,7 @@ internal sealed class JobScheduler(
     /// <param name="stopping">Also cancels the attempt in progress.</param>
     public async Task RunAsync(CancellationToken draining, CancellationToken stopping)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         LogSchedule();
         using CancellationTokenSource leaving = CancellationTokenSource.CreateLinkedTokenSource(draining, stopping);
         while (!draining.IsCancellationRequested && !stopping.IsCancellationRequested)
@@ -57,8 +57,8 @@ internal sealed class JobScheduler(
             try
             {
                 WaitEntry entry = await store.Services.RegisterOnceAsync(
-                    job.Keys.Replicas, Encode(clock.GetUtcNow()), leaving.Token).ConfigureAwait(false);
-                await ServeAsync(entry, draining, stopping).ConfigureAwait(false);
+                    job.Keys.ReplicaServiceName, EncodeRegistration(clock.GetUtcNow()), leaving.Token).ConfigureAwait(false);
+                await RunWhileRegisteredAsync(entry, draining, stopping).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (draining.IsCancellationRequested || stopping.IsCancellationRequested)
             {
@@ -66,34 +66,34 @@ internal sealed class JobScheduler(
             }
             catch (Exception failure)
             {
-                Report(failure);
-                await Task.Delay(RetryInterval, _timers, CancellationToken.None).WaitAsync(leaving.Token)
+                ReportFailure(failure);
+                await Task.Delay(RetryInterval, _storeClock, CancellationToken.None).WaitAsync(leaving.Token)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
 
-    private byte[] Encode(DateTimeOffset reading) => KeyRange.Bytes($"{JobKeys.Format(reading)} {replica}");
+    private byte[] EncodeRegistration(DateTimeOffset clockTime) => KeyRange.Bytes($"{JobKeys.FormatTime(clockTime)} {replicaName}");
 
     private void LogSchedule()
     {
         ScheduleDefinition definition = job.Schedule.Definition;
         string dueTimes = job.Schedule.DescribeNext(clock.GetUtcNow());
         JobLog.Scheduled(logger, job.Name, definition, dueTimes);
-        foreach (string difference in new CronText(definition.Cron ?? "").FindAmbiguities())
+        foreach (string difference in new CronSyntaxAnalyzer(definition.Cron ?? "").FindAmbiguities())
             JobLog.Ambiguous(logger, job.Name, definition.Cron, difference);
     }
 
     // A read that an attempt began may return after the scheduler's next read.
-    private void Observe(JobSnapshot snapshot)
+    private void UpdateSnapshot(JobSnapshot snapshot)
     {
         lock (_lock)
             _snapshot = snapshot.Revision < _snapshot?.Revision ? _snapshot : snapshot;
     }
 
-    private void Report(Exception failure)
+    private void ReportFailure(Exception failure)
     {
-        bool isOutage = TransientFailures.IsTransient(store, failure);
+        bool isOutage = FailureClassifier.IsTransient(store, failure);
         if (isOutage && _problem is null)
             JobLog.Unavailable(logger, job.Name, failure.Message);
         else if (!isOutage && _problem != failure.Message)
@@ -101,19 +101,19 @@ internal sealed class JobScheduler(
         _problem = failure.Message;
     }
 
-    private async Task ServeAsync(WaitEntry registration, CancellationToken draining, CancellationToken stopping)
+    private async Task RunWhileRegisteredAsync(WaitEntry registration, CancellationToken draining, CancellationToken stopping)
     {
         try
         {
             registration.StartMonitoring();
             // Stopping cancels the job, but keeps the registration until the job has returned, so that no other replica starts meanwhile.
             using CancellationTokenRegistration stop = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).NotifyEnded(), registration.Lease);
-            JobPlanner planner = new(job, _timers);
+            JobPlanner planner = new(job, _storeClock);
             bool staysRegistered = true;
             while (staysRegistered && registration.IsHeld && !draining.IsCancellationRequested)
                 staysRegistered = await StepAsync(registration, planner, draining, stopping).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (registration.Lease.Ended.IsCancellationRequested)
+        catch (OperationCanceledException) when (registration.Lease.EndedToken.IsCancellationRequested)
         {
             // The registration is lost, or the application stops.
         }
@@ -126,9 +126,9 @@ internal sealed class JobScheduler(
     // Reads the job's keys, and then acts once or waits. Returns false to register again, behind the other replicas.
     private async Task<bool> StepAsync(WaitEntry registration, JobPlanner planner, CancellationToken draining, CancellationToken stopping)
     {
-        CancellationToken ended = registration.Lease.Ended;
+        CancellationToken ended = registration.Lease.EndedToken;
         JobSnapshot snapshot = await JobSnapshot.ReadAsync(store, job.Keys, ended).ConfigureAwait(false);
-        _start = snapshot.StateRevision == 0 ? _start : null;
+        _startedAt = snapshot.StateRevision == 0 ? _startedAt : null;
         if (snapshot.Problem is { } unreadable)
             throw new InvalidDataException(unreadable);
         lock (_lock)
@@ -136,7 +136,7 @@ internal sealed class JobScheduler(
         (JobState? state, KeyValue[] replicas) = (snapshot.State, snapshot.Replicas);
         if (Array.Find(replicas, pair => pair.CreateRevision == registration.Revision) is not { } ownEntry)
             return false;
-        if (_executor.EndBackoff(state) && replicas.Length > 1)
+        if (_executor.TryEndBackoff(state) && replicas.Length > 1)
             return false;
 
         DateTimeOffset now = clock.GetUtcNow();
@@ -144,41 +144,43 @@ internal sealed class JobScheduler(
         {
             if (state is not null && (JobKeys.TimeOf(ownEntry) is not { } published || EvaluateClock(state, published) != EvaluateClock(state, now)))
             {
-                Operation publish = Operation.Put(ownEntry.Key, Encode(now), new PutOptions { Lease = ownEntry.Lease });
+                Operation publish = Operation.Put(ownEntry.Key, EncodeRegistration(now), new PutOptions { Lease = ownEntry.Lease });
                 await store.TransactAsync(Transaction.When(registration.Guard).Then(publish), ended).ConfigureAwait(false);
                 return true;
             }
         }
-        else if (_executor.Backoff is null
-            && planner.Decide(state, now, replicas[1..].Select(JobKeys.TimeOf).OfType<DateTimeOffset>(), AgeAt(now), snapshot.Trigger) is { } next
+        else if (_executor.BackoffTask is null
+            && planner.DecideNextState(
+                state, now, replicas[1..].Select(JobKeys.TimeOf).OfType<DateTimeOffset>(), AgeAt(now), snapshot.TriggerDueTime) is { } next
             && !(snapshot.IsPaused && next.Unfinished is not null))
         {
-            next = next with { Attempt = next.Unfinished is null ? null : new JobState.RunStart(registration.Revision, now, job.Timeout) };
-            if (await TryStoreAsync(registration, snapshot, next).ConfigureAwait(false) is not { } revision || next.Unfinished is null)
+            next = next with { Attempt = next.Unfinished is null ? null : new JobState.AttemptInfo(registration.Revision, now, job.Timeout) };
+            if (await TryStoreStateAsync(registration, snapshot, next).ConfigureAwait(false) is not { } revision || next.Unfinished is null)
                 return true;
             return registration.IsHeld && !draining.IsCancellationRequested
-                && await _executor.RunAsync(next, revision, registration, Observe, stopping).ConfigureAwait(false);
+                && await _executor.RunAsync(next, revision, registration, UpdateSnapshot, stopping).ConfigureAwait(false);
         }
         _problem = null;
-        await WaitAsync(snapshot, now, planner, ended, draining).ConfigureAwait(false);
+        await WaitForChangeAsync(snapshot, now, planner, ended, draining).ConfigureAwait(false);
         return true;
     }
 
     // The time since the start, by the wall clock or the monotonic clock, whichever is less. The wall clock may be adjusted soon after the start.
-    private TimeSpan AgeAt(DateTimeOffset now) => _start is var (time, timestamp)
+    private TimeSpan AgeAt(DateTimeOffset now) => _startedAt is var (time, timestamp)
         ? TimeSpan.FromTicks(Math.Max(0, Math.Min((now - time).Ticks, clock.GetElapsedTime(timestamp).Ticks)))
         : TimeSpan.Zero;
 
     // Returns the revision of the write, or null if the job has changed since it was read.
-    private async Task<long?> TryStoreAsync(WaitEntry registration, JobSnapshot snapshot, JobState next)
+    private async Task<long?> TryStoreStateAsync(WaitEntry registration, JobSnapshot snapshot, JobState next)
     {
-        Compare isNotPausedSince = Compare.ModRevision(job.Keys.Paused).Less(snapshot.Revision + 1);
-        Transaction change = Transaction.When(registration.Guard, Compare.ModRevision(job.Keys.State).Equal(snapshot.StateRevision), isNotPausedSince)
-            .Then(Operation.Put(job.Keys.State, next.Write(), null));
-        TransactionResult result = await store.TransactAsync(change, registration.Lease.Ended).ConfigureAwait(false);
+        Compare isNotPausedSince = Compare.ModRevision(job.Keys.PausedKey).Less(snapshot.Revision + 1);
+        Transaction change = Transaction.When(
+            registration.Guard, Compare.ModRevision(job.Keys.StateKey).Equal(snapshot.StateRevision), isNotPausedSince)
+            .Then(Operation.Put(job.Keys.StateKey, next.Serialize(), null));
+        TransactionResult result = await store.TransactAsync(change, registration.Lease.EndedToken).ConfigureAwait(false);
         if (!result.Succeeded)
             return null;
-        Observe(snapshot with { State = next, StateRevision = result.Revision, Revision = result.Revision });
+        UpdateSnapshot(snapshot with { State = next, StateRevision = result.Revision, Revision = result.Revision });
         _problem = null;
         if (next.Cursor < snapshot.State?.Cursor)
             JobLog.Rewound(logger, job.Name, snapshot.State.Cursor, next.Cursor);
@@ -186,17 +188,21 @@ internal sealed class JobScheduler(
     }
 
     // Reduces a clock reading to the two facts that the planner uses: which due time has passed, and whether the clock is far behind the cursor.
-    private (DateTimeOffset? Due, bool IsBehind) EvaluateClock(JobState? state, DateTimeOffset reading) =>
-        state is null ? default : (state.FindDue(job.ScheduleOf(state), reading, MissedRuns.RunOnce), state.IsAheadOf(reading));
+    private (DateTimeOffset? Due, bool IsBehind) EvaluateClock(JobState? state, DateTimeOffset clockTime) =>
+        state is null ? default : (state.FindDue(job.ScheduleOf(state), clockTime, MissedRuns.RunOnce), state.IsAheadOf(clockTime));
 
-    // Returns when the job's keys or the result of Vote have changed, or a timeout has passed.
-    private async Task WaitAsync(JobSnapshot snapshot, DateTimeOffset since, JobPlanner planner, CancellationToken ended, CancellationToken draining)
+    // Returns when the job's keys or the result of EvaluateClock have changed, or a timeout has passed.
+    private async Task WaitForChangeAsync(
+        JobSnapshot snapshot, DateTimeOffset since, JobPlanner planner, CancellationToken ended, CancellationToken draining)
     {
         JobState? state = snapshot.State;
-        using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(ended, draining);
-        Task changed = ChangeWait.NextAsync(store, job.Keys.All, snapshot.Revision, onlyDeletes: false, done.Token).AsTask();
+        using CancellationTokenSource waitCancellation = CancellationTokenSource.CreateLinkedTokenSource(ended, draining);
+        Task changed = KeyChangeWaiter.WaitForChangeAsync(
+            store, job.Keys.All, snapshot.Revision, onlyDeletes: false, waitCancellation.Token).AsTask();
         Task woken = Task.WhenAny(
-            changed, _executor.Backoff ?? changed, planner.WaitsForPeers ? Task.Delay(RetryInterval, _timers, CancellationToken.None) : changed);
+            changed, _executor.BackoffTask ?? changed, planner.WaitsForPeers
+                ? Task.Delay(RetryInterval, _storeClock, CancellationToken.None)
+                : changed);
         try
         {
             JobSchedule schedule = state is null ? job.Schedule : job.ScheduleOf(state);
@@ -204,7 +210,7 @@ internal sealed class JobScheduler(
             while (!woken.IsCompleted)
             {
                 DateTimeOffset now = clock.GetUtcNow();
-                TimeSpan delay = schedule.Next(now) - now is { } remaining && remaining < ClockPollInterval ? remaining : ClockPollInterval;
+                TimeSpan delay = schedule.NextDue(now) - now is { } remaining && remaining < ClockPollInterval ? remaining : ClockPollInterval;
                 Task tick = Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)), clock, CancellationToken.None);
                 // The clock is read again after the timer is set, or a fake clock that advances in between would go unnoticed.
                 if (EvaluateClock(state, clock.GetUtcNow()) != evaluation)
@@ -214,7 +220,7 @@ internal sealed class JobScheduler(
         }
         finally
         {
-            done.Cancel();
+            waitCancellation.Cancel();
             await changed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         if (changed.IsFaulted)

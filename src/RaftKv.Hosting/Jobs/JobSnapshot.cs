@@ -4,18 +4,18 @@ namespace RaftKv.Hosting.Jobs;
 internal sealed record JobSnapshot
 {
     // Without this limit, a hung run of a monthly job would go unreported for a month.
-    private static readonly TimeSpan UnreportedRunMax = TimeSpan.FromDays(1);
+    private static readonly TimeSpan HungRunThreshold = TimeSpan.FromDays(1);
 
     public JobSnapshot(JobKeys keys, IReadOnlyList<KeyValue> pairs, long revision)
     {
-        (Keys, Revision, IsPaused, Trigger) = (keys, revision, Find(keys.Paused) is not null, JobKeys.TimeOf(Find(keys.Trigger)));
-        Replicas = [.. pairs.Where(ContenderKey.Matches).OrderBy(static replica => replica.CreateRevision)];
-        if (Find(keys.State) is not { } stored)
+        (Keys, Revision, IsPaused, TriggerDueTime) = (keys, revision, Find(keys.PausedKey) is not null, JobKeys.TimeOf(Find(keys.TriggerKey)));
+        Replicas = [.. pairs.Where(LockKeyMatcher.Matches).OrderBy(static replica => replica.CreateRevision)];
+        if (Find(keys.StateKey) is not { } stored)
             return;
         StateRevision = stored.ModRevision;
         try
         {
-            State = JobState.Read(stored);
+            State = JobState.Deserialize(stored);
         }
         catch (InvalidDataException unreadable)
         {
@@ -40,20 +40,20 @@ internal sealed record JobSnapshot
 
     public bool IsPaused { get; }
 
-    /// <inheritdoc cref="JobKeys.Trigger"/>
-    public DateTimeOffset? Trigger { get; }
+    /// <inheritdoc cref="JobKeys.TriggerKey"/>
+    public DateTimeOffset? TriggerDueTime { get; }
 
     /// <summary>The registrations, oldest first. The first one runs the job.</summary>
     public KeyValue[] Replicas { get; }
 
-    public bool Exists => StateRevision != 0 || Replicas.Length > 0 || IsPaused || Trigger is not null;
+    public bool Exists => StateRevision != 0 || Replicas.Length > 0 || IsPaused || TriggerDueTime is not null;
 
     /// <summary>How many replicas have release 0.3, which ignores pauses and triggers, and does not watch the state during a run.</summary>
-    public int OldReplicas => Replicas.Count(static replica => JobKeys.ReplicaOf(replica) is null);
+    public int LegacyReplicaCount => Replicas.Count(static replica => JobKeys.ReplicaNameOf(replica) is null);
 
-    public bool HasOldRunner => Replicas is [var runner, ..] && JobKeys.ReplicaOf(runner) is null;
+    public bool RunsOnLegacyReplica => Replicas is [var runner, ..] && JobKeys.ReplicaNameOf(runner) is null;
 
-    public bool IsRunning => HasOldRunner
+    public bool IsRunning => RunsOnLegacyReplica
         ? State is { Pending: not null, RetryAt: null }
         : Replicas is [var runner, ..] && State?.Attempt?.Registration == runner.CreateRevision;
 
@@ -67,22 +67,22 @@ internal sealed record JobSnapshot
         return new JobSnapshot(keys, found.Items, found.Revision);
     }
 
-    public JobStatus Describe(JobSchedule? schedule, DateTimeOffset now)
+    public JobStatus ToStatus(JobSchedule? schedule, DateTimeOffset now)
     {
-        DateTimeOffset? next = State?.NextRetry ?? (schedule is null ? null : State?.FindNext(schedule));
-        JobState.RunStart? attempt = HasOldRunner ? null : State?.Attempt;
+        DateTimeOffset? nextRun = State?.NextRetry ?? (schedule is null ? null : State?.FindNextDue(schedule));
+        JobState.AttemptInfo? attempt = RunsOnLegacyReplica ? null : State?.Attempt;
         TimeSpan? age = attempt?.StartedAt > now ? TimeSpan.Zero : now - attempt?.StartedAt;
         return new JobStatus(Keys.Name, Replicas.Length)
         {
-            OldReplicas = OldReplicas,
+            OldReplicas = LegacyReplicaCount,
             Schedule = State?.Schedule.ToString(),
             IsPaused = IsPaused,
-            IsRunRequested = Trigger is not null,
+            IsRunRequested = TriggerDueTime is not null,
             IsHung = IsRunning && now - ExpectedEnd(State!, attempt, schedule) > JobState.ClockTolerance,
-            IsOverdue = !IsPaused && now - next > JobState.ClockTolerance,
+            IsOverdue = !IsPaused && now - nextRun > JobState.ClockTolerance,
             Pending = State?.Unfinished,
-            NextRun = next,
-            Run = IsRunning ? new RunningJob(StateRevision, JobKeys.ReplicaOf(Replicas[0]), attempt?.StartedAt, age, attempt?.Timeout) : null,
+            NextRun = nextRun,
+            Run = IsRunning ? new RunningJob(StateRevision, JobKeys.ReplicaNameOf(Replicas[0]), attempt?.StartedAt, age, attempt?.Timeout) : null,
             Failures = State?.Failures ?? 0,
             LastRun = State?.LastRun,
             LastFailure = State?.LastFailure,
@@ -90,10 +90,10 @@ internal sealed record JobSnapshot
         };
     }
 
-    private static DateTimeOffset? ExpectedEnd(JobState state, JobState.RunStart? attempt, JobSchedule? schedule)
+    private static DateTimeOffset? ExpectedEnd(JobState state, JobState.AttemptInfo? attempt, JobSchedule? schedule)
     {
         // Release 0.3 does not store the start, so the earliest possible time replaces it.
         DateTimeOffset start = attempt?.StartedAt ?? new[] { state.Pending, state.LastRun?.EndedAt, state.LastFailure?.EndedAt }.Max()!.Value;
-        return start + attempt?.Timeout ?? new[] { schedule?.Next(start), start + UnreportedRunMax }.Min();
+        return start + attempt?.Timeout ?? new[] { schedule?.NextDue(start), start + HungRunThreshold }.Min();
     }
 }

@@ -11,7 +11,7 @@ internal sealed record JobState
     /// <summary>Clocks that differ by less are not considered wrong.</summary>
     public static readonly TimeSpan ClockTolerance = TimeSpan.FromMinutes(1);
 
-    private const int RangesMax = 8;
+    private const int CompletedRangesMax = 8;
 
     public required int Version { get; init; }
 
@@ -40,7 +40,7 @@ internal sealed record JobState
     public DateTimeOffset? NextRetry => RetryAt ?? Triggered?.RetryAt;
 
     /// <summary>The last attempt, unless it has completed, failed or been canceled by an operator.</summary>
-    public RunStart? Attempt { get; init; }
+    public AttemptInfo? Attempt { get; init; }
 
     /// <summary>How many attempts for <see cref="Unfinished"/> have failed.</summary>
     public int Failures { get; init; }
@@ -53,7 +53,7 @@ internal sealed record JobState
     public RunResult? LastFailure { get; init; }
 
     /// <exception cref="InvalidDataException">The value is not a state of this version.</exception>
-    public static JobState Read(KeyValue stored)
+    public static JobState Deserialize(KeyValue stored)
     {
         try
         {
@@ -75,7 +75,7 @@ internal sealed record JobState
         }
     }
 
-    public byte[] Write() => JsonSerializer.SerializeToUtf8Bytes(this, JobJson.Default.JobState);
+    public byte[] Serialize() => JsonSerializer.SerializeToUtf8Bytes(this, JobJson.Default.JobState);
 
     /// <summary>
     /// Whether the job's cursor is far ahead of a clock reading. Either that clock is wrong, or the clocks that advanced the cursor were wrong.
@@ -84,12 +84,12 @@ internal sealed record JobState
 
     /// <summary>Returns the due time that should run at <paramref name="time"/>, or null if nothing is due.</summary>
     public DateTimeOffset? FindDue(JobSchedule schedule, DateTimeOffset time, MissedRuns missed) => missed == MissedRuns.RunOnce
-        ? schedule.Last(Position(time), time)
-        : schedule.Next(Position(time)) is { } first && first <= time ? first : null;
+        ? schedule.LastDue(EffectiveCursor(time), time)
+        : schedule.NextDue(EffectiveCursor(time)) is { } first && first <= time ? first : null;
 
     /// <summary>The first due time that was neither started nor completed.</summary>
-    public DateTimeOffset? FindNext(JobSchedule schedule) => Completed.Aggregate(
-        schedule.Next(Pending ?? Cursor), (next, range) => next >= range.From && next <= range.To ? schedule.Next(range.To) : next);
+    public DateTimeOffset? FindNextDue(JobSchedule schedule) => Completed.Aggregate(
+        schedule.NextDue(Pending ?? Cursor), (next, range) => next >= range.From && next <= range.To ? schedule.NextDue(range.To) : next);
 
     public JobState WithRetry(DateTimeOffset? time) =>
         Triggered is null ? this with { RetryAt = time } : this with { Triggered = Triggered with { RetryAt = time } };
@@ -98,7 +98,7 @@ internal sealed record JobState
     {
         Cursor = Triggered is null ? due : Cursor,
         Completed = Triggered is null
-            ? CompletedRangesWith(new TimeRange(schedule.Next(Position(due)) == due ? Position(due) : due, due))
+            ? CompletedRangesWith(new TimeRange(schedule.NextDue(EffectiveCursor(due)) == due ? EffectiveCursor(due) : due, due))
             : Completed,
         Pending = null,
         Triggered = null,
@@ -111,7 +111,7 @@ internal sealed record JobState
     public JobState Rewind(DateTimeOffset time) => this with { Cursor = time, Completed = CompletedRangesWith(new TimeRange(Cursor, Cursor)) };
 
     // Returns the cursor or, if it is later, the end of the last completed range that starts at or before the given time.
-    private DateTimeOffset Position(DateTimeOffset time) =>
+    private DateTimeOffset EffectiveCursor(DateTimeOffset time) =>
         Completed.Where(range => range.From <= time).Select(static range => range.To).Append(Cursor).Max();
 
     private List<TimeRange> CompletedRangesWith(TimeRange added)
@@ -121,7 +121,7 @@ internal sealed record JobState
         while (ranges.Count > 1)
         {
             int at = Enumerable.Range(1, ranges.Count - 1).MinBy(index => ranges[index].From - ranges[index - 1].To);
-            if (ranges[at].From > ranges[at - 1].To && ranges.Count <= RangesMax)
+            if (ranges[at].From > ranges[at - 1].To && ranges.Count <= CompletedRangesMax)
                 break;
             ranges[at - 1] = ranges[at - 1] with { To = ranges[at].To > ranges[at - 1].To ? ranges[at].To : ranges[at - 1].To };
             ranges.RemoveAt(at);
@@ -136,7 +136,7 @@ internal sealed record JobState
     internal sealed record ExtraRun(DateTimeOffset DueTime, DateTimeOffset? RetryAt = null);
 
     /// <summary>The start of an attempt, by the replica whose registration has the create revision <paramref name="Registration"/>.</summary>
-    internal sealed record RunStart(long Registration, DateTimeOffset StartedAt, TimeSpan? Timeout = null);
+    internal sealed record AttemptInfo(long Registration, DateTimeOffset StartedAt, TimeSpan? Timeout = null);
 
     /// <summary>The end of an attempt, by the clock of the replica that ran it.</summary>
     internal sealed record RunResult(DateTimeOffset DueTime, DateTimeOffset EndedAt, string? Error = null);

@@ -6,18 +6,18 @@ namespace RaftKv.Hosting.Locks;
 /// <summary>The handle of an acquired lock or semaphore. Releasing it does not cancel <see cref="HandleLostToken"/>.</summary>
 internal sealed class LockAdapterHandle : IDistributedSynchronizationHandle
 {
-    private readonly Hold _hold;
+    private readonly Hold _acquiredLock;
     private readonly CancellationTokenSource _lost = new();
     private readonly CancellationTokenRegistration _lostRegistration;
 
     public LockAdapterHandle(Hold hold)
     {
-        _hold = hold;
+        _acquiredLock = hold;
         _lostRegistration = hold.Lost.UnsafeRegister(static lost => ((CancellationTokenSource)lost!).Cancel(), _lost);
     }
 
     // As with DistributedLock's own providers, a handle that is garbage collected releases its lock. Code that kept only the token sees it canceled.
-    ~LockAdapterHandle() => ThreadPool.UnsafeQueueUserWorkItem(static hold => _ = hold.DisposeAsync().AsTask(), _hold, preferLocal: false);
+    ~LockAdapterHandle() => ThreadPool.UnsafeQueueUserWorkItem(static hold => _ = hold.DisposeAsync().AsTask(), _acquiredLock, preferLocal: false);
 
     public CancellationToken HandleLostToken => _lost.Token;
 
@@ -31,6 +31,6 @@ internal sealed class LockAdapterHandle : IDistributedSynchronizationHandle
     {
         GC.SuppressFinalize(this);
         _lostRegistration.Unregister();
-        await _hold.DisposeAsync().InPlace();
+        await _acquiredLock.DisposeAsync().InPlace();
     }
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Hosting.Locks;
 internal sealed class StoreLockProvider(IKeyValueStore store)
     : IDistributedLockProvider, IDistributedReaderWriterLockProvider, IDistributedSemaphoreProvider
 {
-    public IDistributedLock CreateLock(string name) => new StoreLock(name, CreateAcquirer("locks", name, isShared: false));
+    public IDistributedLock CreateLock(string name) => new StoreDistributedLock(name, CreateAcquirer("locks", name, isShared: false));
 
     public IDistributedReaderWriterLock CreateReaderWriterLock(string name) => new StoreReaderWriterLock(
         new LockAdapter(name, CreateAcquirer("readers-writers", name, isShared: true)),

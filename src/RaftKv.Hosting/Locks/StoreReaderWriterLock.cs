@@ -3,31 +3,31 @@ using Medallion.Threading;
 namespace RaftKv.Hosting.Locks;
 
 /// <summary>Implements DistributedLock's reader-writer lock interface on the store.</summary>
-internal sealed class StoreReaderWriterLock(LockAdapter read, LockAdapter write) : IDistributedReaderWriterLock
+internal sealed class StoreReaderWriterLock(LockAdapter readLock, LockAdapter writeLock) : IDistributedReaderWriterLock
 {
-    public string Name => write.Name;
+    public string Name => writeLock.Name;
 
     public IDistributedSynchronizationHandle? TryAcquireReadLock(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        read.TryAcquire(timeout, cancellationToken);
+        readLock.TryAcquire(timeout, cancellationToken);
 
     public IDistributedSynchronizationHandle AcquireReadLock(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        read.Acquire(timeout, cancellationToken);
+        readLock.Acquire(timeout, cancellationToken);
 
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireReadLockAsync(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) => read.TryAcquireAsync(timeout, cancellationToken);
+        TimeSpan timeout = default, CancellationToken cancellationToken = default) => readLock.TryAcquireAsync(timeout, cancellationToken);
 
     public ValueTask<IDistributedSynchronizationHandle> AcquireReadLockAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) => read.AcquireAsync(timeout, cancellationToken);
+        TimeSpan? timeout = null, CancellationToken cancellationToken = default) => readLock.AcquireAsync(timeout, cancellationToken);
 
     public IDistributedSynchronizationHandle? TryAcquireWriteLock(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        write.TryAcquire(timeout, cancellationToken);
+        writeLock.TryAcquire(timeout, cancellationToken);
 
     public IDistributedSynchronizationHandle AcquireWriteLock(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        write.Acquire(timeout, cancellationToken);
+        writeLock.Acquire(timeout, cancellationToken);
 
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireWriteLockAsync(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) => write.TryAcquireAsync(timeout, cancellationToken);
+        TimeSpan timeout = default, CancellationToken cancellationToken = default) => writeLock.TryAcquireAsync(timeout, cancellationToken);
 
     public ValueTask<IDistributedSynchronizationHandle> AcquireWriteLockAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) => write.AcquireAsync(timeout, cancellationToken);
+        TimeSpan? timeout = null, CancellationToken cancellationToken = default) => writeLock.AcquireAsync(timeout, cancellationToken);
 }

@@ -10,7 +10,7 @@ namespace RaftKv.Hosting.Queues;
 /// <summary>Polls a queue's status for the meter <c>RaftKv.Queues</c>, and stores the queue's name for the console.</summary>
 internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, string name, TimeProvider time, ILogger logger) : BackgroundService
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
     private QueueStatus? _status;
 
@@ -19,7 +19,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         using Meter meter = new("RaftKv.Queues");
         meter.CreateObservableGauge("raftkv.queue.depth", () => Observe(static status => status.Depth), "{item}");
         meter.CreateObservableGauge("raftkv.queue.ready", () => Observe(static status => status.Ready), "{item}");
@@ -47,13 +47,13 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
                 problem = failure.Message;
             }
             Volatile.Write(ref _status, status);
-            await Task.Delay(Interval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(PollInterval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     private async Task RegisterNameAsync(CancellationToken cancellationToken)
     {
-        string key = QueueKeys.NameRoot + name;
+        string key = QueueKeys.QueueListPrefix + name;
         Transaction add = Transaction.When(Compare.Version(key).Equal(0)).Then(Operation.Put(key, ""));
         await store.TryCommitAsync(add, cancellationToken).ConfigureAwait(false);
     }

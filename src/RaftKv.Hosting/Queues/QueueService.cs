@@ -7,9 +7,12 @@ namespace RaftKv.Hosting.Queues;
 /// <summary>Runs a queue's worker while the application runs, and drains it at shutdown.</summary>
 /// <param name="queue">The queue's name.</param>
 /// <param name="gate">Decides whether the worker starts.</param>
-/// <param name="run">The worker. After its first token is canceled, it takes no new items. The second token abandons the items in progress.</param>
+/// <param name="runWorker">
+/// The worker. After its first token is canceled, it takes no new items. The second token abandons the items in progress.
+/// </param>
 [SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and a host may be stopped after its disposal.")]
-internal sealed class QueueService(string queue, BackgroundWorkGate gate, Func<CancellationToken, CancellationToken, Task> run) : BackgroundService
+internal sealed class QueueService(string queue, BackgroundWorkGate gate, Func<CancellationToken, CancellationToken, Task> runWorker)
+    : BackgroundService
 {
     private readonly CancellationTokenSource _aborting = new();
 
@@ -18,13 +21,13 @@ internal sealed class QueueService(string queue, BackgroundWorkGate gate, Func<C
         // This returns when the worker has drained, or when the shutdown timeout has passed.
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
         await _aborting.CancelAsync().ConfigureAwait(false);
-        await LeaseReleaseGrace.WaitAsync(this).ConfigureAwait(false);
+        await LeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.Stopping);
         if (gate.Allows($"The handler of the queue {queue}"))
-            await run(stopping.Token, _aborting.Token).ConfigureAwait(false);
+            await runWorker(stopping.Token, _aborting.Token).ConfigureAwait(false);
     }
 }

@@ -19,55 +19,55 @@ internal sealed class QueueWorker<T>(
 
     private readonly TakeOptions _takeOptions = options.ToTakeOptions();
     private readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
-    private string? _problem;
+    private string? _lastLoggedError;
 
     /// <summary>The name under which operators see this replica's running items.</summary>
-    public string Replica { get; init; } = "replica";
+    public string ReplicaName { get; init; } = "replica";
 
-    public HandlerSupervisor Supervisor { get; init; } = new(name, options.Timeout, StoreEnvironment.TimeOf(store), logger);
+    public QueueHandlerSupervisor Supervisor { get; init; } = new(name, options.Timeout, StoreEnvironment.TimeProviderOf(store), logger);
 
     /// <param name="stopping">Stops the taking of items. The task completes when the items in progress are done.</param>
     /// <param name="aborting">Releases the items in progress, which cancels their handlers.</param>
     public async Task RunAsync(CancellationToken stopping, CancellationToken aborting)
     {
-        BackgroundTrace.Suppress();
-        QueueConsumer consumer = store.Queues.CreateConsumer(name, new HandlerPolicy(StoreEnvironment.TimeOf(store))
+        TraceSuppressor.Suppress();
+        QueueConsumer consumer = store.Queues.CreateConsumer(name, new QueueHandlerPolicy(StoreEnvironment.TimeProviderOf(store))
         {
             Options = _takeOptions,
-            Replica = Replica,
+            Replica = ReplicaName,
             Timeout = options.Timeout,
-            DeadLettered = (id, record) => QueueLog.Exhausted(logger, id, name, record.Count, record.Reason),
+            OnDeadLettered = (id, record) => QueueLog.Exhausted(logger, id, name, record.Count, record.Reason),
         });
         using CancellationTokenRegistration stop = stopping.Register(consumer.Dispatcher.Stop);
         Task dispatching = consumer.Dispatcher.RunAsync();
         await Task.WhenAll(Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stopping, aborting))).ConfigureAwait(false);
         // Without a quorum, the dispatcher's last request must not hold up the shutdown. Its keys then expire.
-        await Task.WhenAny(dispatching, PauseAsync()).ConfigureAwait(false);
+        await Task.WhenAny(dispatching, DelayRetryAsync()).ConfigureAwait(false);
     }
 
     private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stopping, CancellationToken aborting)
     {
-        Task<QueueItem?>? next = null;
-        Action takeNext = () => next ??= TakeAsync(consumer, stopping);
-        while (next is not null || !stopping.IsCancellationRequested)
+        Task<QueueItem?>? nextTake = null;
+        Action takeNext = () => nextTake ??= TakeAsync(consumer, stopping);
+        while (nextTake is not null || !stopping.IsCancellationRequested)
         {
             try
             {
                 takeNext();
-                if (await Interlocked.Exchange(ref next, null)!.ConfigureAwait(false) is not { } item)
+                if (await Interlocked.Exchange(ref nextTake, null)!.ConfigureAwait(false) is not { } item)
                     return;
-                Volatile.Write(ref _problem, null);
+                Volatile.Write(ref _lastLoggedError, null);
                 await ProcessAsync(consumer, item, takeNext, stopping, aborting).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (stopping.IsCancellationRequested && next is null)
+            catch (OperationCanceledException) when (stopping.IsCancellationRequested && nextTake is null)
             {
                 return;
             }
             catch (Exception failure)
             {
-                if (Interlocked.Exchange(ref _problem, failure.Message) != failure.Message)
+                if (Interlocked.Exchange(ref _lastLoggedError, failure.Message) != failure.Message)
                     QueueLog.Unavailable(logger, name, failure.Message);
-                await PauseAsync().WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await DelayRetryAsync().WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -76,9 +76,9 @@ internal sealed class QueueWorker<T>(
     private async Task<QueueItem?> TakeAsync(QueueConsumer consumer, CancellationToken stopping)
     {
         // The call can begin inside the span of the previous item.
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         return (await consumer.TakeAsync(
-            _takeOptions, new WaitDeadline(StoreEnvironment.TimeOf(store), _takeOptions.WaitTimeout), stopping).InPlace()).Item;
+            _takeOptions, new WaitDeadline(StoreEnvironment.TimeProviderOf(store), _takeOptions.WaitTimeout), stopping).InPlace()).Item;
     }
 
     private async Task ProcessAsync(QueueConsumer consumer, QueueItem item, Action takeNext, CancellationToken stopping, CancellationToken aborting)
@@ -93,7 +93,7 @@ internal sealed class QueueWorker<T>(
             else if (item.FollowsUnfinishedAttempt)
                 await BackOffAsync(item).ConfigureAwait(false);
             else if (Deserialize(item, out T value) is not { } unreadable)
-                await AttemptAsync(item, value, takeNext).ConfigureAwait(false);
+                await RunAttemptAsync(item, value, takeNext).ConfigureAwait(false);
             else if (await consumer.TryReturnUnreadableAsync(item).ConfigureAwait(false))
                 QueueLog.Unreadable(logger, item.Id, name, unreadable.Message);
             else
@@ -128,7 +128,7 @@ internal sealed class QueueWorker<T>(
 
     private ValueTask BackOffAsync(QueueItem item)
     {
-        TimeSpan delay = options.DelayAfterUnfinished(item.Attempt - 1);
+        TimeSpan delay = options.DelayAfterCrash(item.Attempt - 1);
         QueueLog.Unfinished(logger, item.Id, name, item.Attempt - 1, delay);
         return item.ReturnAsync(delay, AttemptRecord.UnfinishedReason);
     }
@@ -148,10 +148,10 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    private async Task AttemptAsync(QueueItem item, T value, Action takeNext)
+    private async Task RunAttemptAsync(QueueItem item, T value, Action takeNext)
     {
         Activity.Current = null;
-        using Activity? span = QueueTraces.StartProcess(name, item);
+        using Activity? span = QueueTracing.StartProcessSpan(name, item);
         try
         {
             Task completing = CompleteAsync(item, await HandleAsync(item, value).ConfigureAwait(false));
@@ -161,7 +161,7 @@ internal sealed class QueueWorker<T>(
         }
         catch (Exception failure)
         {
-            QueueTraces.Fail(span, failure);
+            QueueTracing.RecordFailure(span, failure);
             if (!item.IsHeld)
                 throw;
             await AbandonAsync(item, failure).ConfigureAwait(false);
@@ -172,7 +172,7 @@ internal sealed class QueueWorker<T>(
     {
         QueueDelivery<T> delivery = new(item, value);
         await Supervisor.RunAsync(item, cancel => handle(delivery, cancel)).ConfigureAwait(false);
-        return delivery.Writes.End();
+        return delivery.Writes.Seal();
     }
 
     // Only the holder can complete an item, and only once, so a commit with an unknown outcome can be sent again.
@@ -186,16 +186,16 @@ internal sealed class QueueWorker<T>(
                     return;
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
             }
-            catch (RaftKvException failure) when (TransientFailures.IsTransient(store, failure) && item.IsHeld && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (FailureClassifier.IsTransient(store, failure) && item.IsHeld && attempt < CommitAttemptsMax)
             {
-                await PauseAsync().ConfigureAwait(false);
+                await DelayRetryAsync().ConfigureAwait(false);
             }
         }
     }
 
     private async Task AbandonAsync(QueueItem item, Exception failure)
     {
-        TimeSpan delay = options.DelayAfter(item.Attempt);
+        TimeSpan delay = options.DelayAfterFailure(item.Attempt);
         if (item.IsLastAttempt)
             QueueLog.DeadLettered(logger, item.Id, name, item.Attempt, failure);
         else
@@ -203,5 +203,5 @@ internal sealed class QueueWorker<T>(
         await item.AbandonAsync(delay, $"{failure.GetType().Name}: {failure.Message}", CancellationToken.None).ConfigureAwait(false);
     }
 
-    private Task PauseAsync() => Task.Delay(_retryInterval, StoreEnvironment.TimeOf(store), CancellationToken.None);
+    private Task DelayRetryAsync() => Task.Delay(_retryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None);
 }

@@ -20,15 +20,15 @@ internal sealed class HistoryLimitService(KeyValueStore? store) : BackgroundServ
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         while (store is { Completion.IsCompleted: false } && !stoppingToken.IsCancellationRequested)
         {
             try
             {
                 // Catch up first, because a lagging member's store size does not reflect the cluster's.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
-                if (store.History.Policy.CreateObjectsLimitRecord(store.Status.StoreBytesUsed) is { } bound)
-                    await store.Records.ChangeAsync([bound], stoppingToken).ConfigureAwait(false);
+                if (store.HistoryMonitor.Policy.CreateObjectsLimitRecord(store.Status.StoreBytesUsed) is { } limitRecord)
+                    await store.Records.ChangeAsync([limitRecord], stoppingToken).ConfigureAwait(false);
                 return;
             }
             catch (RaftKvException)

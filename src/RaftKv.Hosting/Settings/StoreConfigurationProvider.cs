@@ -10,10 +10,10 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
     public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
 
     public override bool TryGet(string key, out string? value) =>
-        ThreadTrial is { } trial ? trial.TryGet(key, out value) : base.TryGet(key, out value);
+        CurrentThreadTrial is { } trial ? trial.TryGet(key, out value) : base.TryGet(key, out value);
 
     public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) =>
-        ThreadTrial is { } trial ? trial.GetChildKeys(earlierKeys, parentPath) : base.GetChildKeys(earlierKeys, parentPath);
+        CurrentThreadTrial is { } trial ? trial.GetChildKeys(earlierKeys, parentPath) : base.GetChildKeys(earlierKeys, parentPath);
 
     /// <summary>Replaces the settings and notifies the change listeners. Exceptions from listeners propagate.</summary>
     public void Publish(IReadOnlyDictionary<string, string?> settings)
@@ -23,7 +23,7 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
     }
 
     /// <summary>Runs a function with trial settings. Only the calling thread sees them, and listeners are not notified.</summary>
-    public T RunWithTrial<T>(IReadOnlyDictionary<string, string?> settings, Func<T> read)
+    public T RunWithTrialSettings<T>(IReadOnlyDictionary<string, string?> settings, Func<T> read)
     {
         _trial = new TrialSettings(settings);
         try
@@ -36,7 +36,7 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
         }
     }
 
-    private TrialSettings? ThreadTrial => _trial is { } trial && trial.Thread == Environment.CurrentManagedThreadId ? trial : null;
+    private TrialSettings? CurrentThreadTrial => _trial is { } trial && trial.ThreadId == Environment.CurrentManagedThreadId ? trial : null;
 
     private static Dictionary<string, string?> Copy(IReadOnlyDictionary<string, string?> settings) => new(settings, StringComparer.OrdinalIgnoreCase);
 
@@ -44,6 +44,6 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
     {
         public TrialSettings(IReadOnlyDictionary<string, string?> settings) => Data = Copy(settings);
 
-        public int Thread { get; } = Environment.CurrentManagedThreadId;
+        public int ThreadId { get; } = Environment.CurrentManagedThreadId;
     }
 }

@@ -7,28 +7,28 @@ namespace RaftKv.Hosting.Setup;
 /// <summary>Reads <see cref="RaftKvOptions"/> from a configuration section, and records an error message for each invalid value.</summary>
 internal static class OptionsReader
 {
-    private const string Number = "a whole number";
+    private const string ExpectedNumber = "a whole number";
 
     // For each supported type: a description of the expected format, and a parser that returns null for invalid text.
     private static readonly Dictionary<Type, (string Wanted, Func<string, object?> Parse)> Parsers = new()
     {
         [typeof(string)] = ("a string", static text => text),
-        [typeof(bool)] = ("true or false", static text => ValueText.ParseBool(text)),
-        [typeof(int)] = (Number, static text => int.TryParse(text, CultureInfo.InvariantCulture, out int value) ? value : null),
-        [typeof(long)] = (Number, static text => long.TryParse(text, CultureInfo.InvariantCulture, out long value) ? value : null),
-        [typeof(TimeSpan)] = (DurationText.ExpectedFormat, static text => DurationText.Parse(text)),
-        [typeof(DateTimeOffset)] = (TimestampText.ExpectedFormat, static text => TimestampText.Parse(text)),
+        [typeof(bool)] = ("true or false", static text => SettingValueParser.ParseBool(text)),
+        [typeof(int)] = (ExpectedNumber, static text => int.TryParse(text, CultureInfo.InvariantCulture, out int value) ? value : null),
+        [typeof(long)] = (ExpectedNumber, static text => long.TryParse(text, CultureInfo.InvariantCulture, out long value) ? value : null),
+        [typeof(TimeSpan)] = (DurationSettingParser.ExpectedFormat, static text => DurationSettingParser.Parse(text)),
+        [typeof(DateTimeOffset)] = (TimestampParser.ExpectedFormat, static text => TimestampParser.Parse(text)),
     };
 
     private static readonly string[] ListOptions = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];
 
-    private static readonly Dictionary<string, SettingRow> OptionsByName = Settable(SettingTable<RaftKvOptions>.Rows);
+    private static readonly Dictionary<string, SettingDescriptor> OptionsByName = SettableByName(SettingTable<RaftKvOptions>.Rows);
 
     /// <summary>The options that a configuration can set.</summary>
-    public static IEnumerable<string> Names => OptionsByName.Keys;
+    public static IEnumerable<string> OptionNames => OptionsByName.Keys;
 
-    /// <summary>All valid keys: <see cref="Names"/> and the options that are subsections.</summary>
-    public static IEnumerable<string> Keys => Names.Concat([nameof(RaftKvOptions.Backup), nameof(RaftKvOptions.Restore)]);
+    /// <summary>All valid keys: <see cref="OptionNames"/> and the options that are subsections.</summary>
+    public static IEnumerable<string> ValidKeys => OptionNames.Concat([nameof(RaftKvOptions.Backup), nameof(RaftKvOptions.Restore)]);
 
     /// <summary>Sets the options from the section. An empty value counts as unset, as is usual for environment variables.</summary>
     /// <param name="section">The section.</param>
@@ -37,39 +37,42 @@ internal static class OptionsReader
     /// <param name="root">The configuration that contains the section.</param>
     public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> isForeignKey, IConfiguration root)
     {
-        options.Section = section.Path;
+        options.SectionPath = section.Path;
         foreach (IConfigurationSection setting in section.GetChildren())
         {
-            if (OptionsByName.TryGetValue(setting.Key, out SettingRow? option))
-                Set(options, options, option, setting, root);
+            if (OptionsByName.TryGetValue(setting.Key, out SettingDescriptor? option))
+                SetOption(options, options, option, setting, root);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Backup), StringComparison.OrdinalIgnoreCase))
-                options.Backup = ReadGroup(options, options.Backup, setting);
+                options.Backup = ReadSubsection(options, options.Backup, setting);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
-                options.Restore = ReadGroup(options, options.Restore, setting);
+                options.Restore = ReadSubsection(options, options.Restore, setting);
             else if (!isForeignKey(setting.Key))
-                options.ParseErrors.Add(DescribeUnknown(setting, NearestName(setting.Key, Keys)));
+                options.ParseErrors.Add(DescribeUnknown(setting, NearestName(setting.Key, ValidKeys)));
         }
     }
 
-    private static T? ReadGroup<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
+    private static T? ReadSubsection<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
         RaftKvOptions options, T? group, IConfigurationSection section)
         where T : class, new()
     {
-        Dictionary<string, SettingRow> known = Settable(SettingTable<T>.Rows);
+        Dictionary<string, SettingDescriptor> known = SettableByName(SettingTable<T>.Rows);
         if (!string.IsNullOrEmpty(section.Value))
-            options.ParseErrors.Add($"{section.Path} is '{SecretText.Redact(section.Value)}', but must be a section; write {section.Path}:Folder.");
+        {
+            options.ParseErrors.Add(
+                $"{section.Path} is '{SecretRedactor.Redact(section.Value)}', but must be a section; write {section.Path}:Folder.");
+        }
         foreach (IConfigurationSection setting in section.GetChildren())
         {
-            if (!known.TryGetValue(setting.Key, out SettingRow? option))
+            if (!known.TryGetValue(setting.Key, out SettingDescriptor? option))
                 options.ParseErrors.Add(
                     DescribeUnknown(setting, FindTopLevelOption(options, section, setting) ?? NearestName(setting.Key, known.Keys)));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
-                Set(options, group ??= new T(), option, setting, root: null);
+                SetOption(options, group ??= new T(), option, setting, root: null);
         }
         return group;
     }
 
-    private static Dictionary<string, SettingRow> Settable(IEnumerable<SettingRow> options) =>
+    private static Dictionary<string, SettingDescriptor> SettableByName(IEnumerable<SettingDescriptor> options) =>
         options.Where(static option => Parsers.ContainsKey(option.Type)).ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
 
     private static string DescribeUnknown(IConfigurationSection setting, string suggestion) =>
@@ -79,23 +82,25 @@ internal static class OptionsReader
     private static string? FindTopLevelOption(RaftKvOptions options, IConfigurationSection group, IConfigurationSection setting)
     {
         string StripGroup(string name) => name.Replace(group.Key, "", StringComparison.OrdinalIgnoreCase);
-        return Names.Where(name => StripGroup(name) != name && StripGroup(name).Equals(StripGroup(setting.Key), StringComparison.OrdinalIgnoreCase))
-            .Select(name => $"{options.Section}:{name}").FirstOrDefault();
+        return OptionNames.Where(
+            name => StripGroup(name) != name && StripGroup(name).Equals(StripGroup(setting.Key), StringComparison.OrdinalIgnoreCase))
+            .Select(name => $"{options.SectionPath}:{name}").FirstOrDefault();
     }
 
-    private static void Set(RaftKvOptions options, object owner, SettingRow option, IConfigurationSection setting, IConfiguration? root)
+    private static void SetOption(RaftKvOptions options, object owner, SettingDescriptor option, IConfigurationSection setting, IConfiguration? root)
     {
         bool isList = ListOptions.Contains(option.Name);
         bool isSize = option.Name.Contains("Bytes", StringComparison.Ordinal);
         (string expected, Func<string, object?> parse) = Parsers[option.Type];
         string? error = null;
-        string? text = isList ? ConfiguredList.Read(setting, root, option.Name == nameof(RaftKvOptions.Members), out error) : setting.Value;
+        string? text = isList ? ListSettingReader.Read(setting, root, option.Name == nameof(RaftKvOptions.Members), out error) : setting.Value;
         if (error is not null)
             options.ParseErrors.Add(error);
-        else if (!string.IsNullOrEmpty(text) && parse(isSize ? ValueText.ExpandSize(text) : text) is { } value)
+        else if (!string.IsNullOrEmpty(text) && parse(isSize ? SettingValueParser.ExpandSize(text) : text) is { } value)
             option.Property.SetValue(owner, value);
         else if (!string.IsNullOrEmpty(text))
-            options.ParseErrors.Add($"{setting.Path} is '{SecretText.Redact(text)}', but must be {(isSize ? ValueText.ExpectedSize : expected)}.");
+            options.ParseErrors.Add(
+                $"{setting.Path} is '{SecretRedactor.Redact(text)}', but must be {(isSize ? SettingValueParser.ExpectedSizeFormat : expected)}.");
         else if (!isList && setting.GetChildren().Any())
             options.ParseErrors.Add($"{setting.Path} is a section or an array, but must be {expected}.");
     }

@@ -39,7 +39,7 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
             Failing = activity.Failing,
             Consumers = activity.Consumers,
             IsPaused = status.IsPaused,
-            HasOlderConsumers = activity.HasOlderConsumers,
+            HasOlderConsumers = activity.HasLegacyConsumers,
         };
     }
 }

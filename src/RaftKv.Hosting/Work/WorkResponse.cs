@@ -13,7 +13,7 @@ internal sealed record WorkResponse
 
     public QueueList? Queues { get; init; }
 
-    public ItemList? Items { get; init; }
+    public QueueItemListing? Items { get; init; }
 
     public WorkChange? Change { get; init; }
 }
@@ -22,7 +22,7 @@ internal sealed record WorkResponse
 internal sealed record QueueList(IReadOnlyList<QueueSummary> Queues, bool HasMore);
 
 /// <summary>A page of a queue's items. <c>Next</c> continues the listing, and is null on the last page.</summary>
-internal sealed record ItemList(IReadOnlyList<ListedItem> Items, string? Next);
+internal sealed record QueueItemListing(IReadOnlyList<ListedItem> Items, string? Next);
 
 /// <summary>An item with the beginning of its value. <c>ValueBytes</c> is the size of the whole value.</summary>
 internal sealed record ListedItem(

@@ -14,9 +14,9 @@ public static class MemberEndPoint
     /// <summary>Formats an address.</summary>
     /// <exception cref="ArgumentException">The address is not a valid <see cref="IPEndPoint"/> or <see cref="DnsEndPoint"/>.</exception>
     public static string Format(EndPoint address) =>
-        IsValid(address) ? Text(address) : throw new ArgumentException($"'{address}' is not a valid member address.", nameof(address));
+        IsValid(address) ? ToText(address) : throw new ArgumentException($"'{address}' is not a valid member address.", nameof(address));
 
-    internal static bool IsValid(EndPoint address) => address is IPEndPoint or DnsEndPoint && MemberAddress.IsValid(Text(address));
+    internal static bool IsValid(EndPoint address) => address is IPEndPoint or DnsEndPoint && MemberAddress.IsValid(ToText(address));
 
     /// <summary>Parses an address. Returns false if the text is not a valid address.</summary>
     public static bool TryParse(string text, [NotNullWhen(true)] out EndPoint? address)
@@ -48,8 +48,8 @@ public static class MemberEndPoint
         foreach (string member in text.Split(Separators, StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             string[] parts = member.Split('=', 2, StringSplitOptions.TrimEntries);
-            if (parts is not [var number, var addressText] || AddressText.Parse(addressText) is not { } address
-                || !long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long id) || id < 1)
+            if (parts is not [var idText, var addressText] || AddressParser.Parse(addressText) is not { } address
+                || !long.TryParse(idText, NumberStyles.None, CultureInfo.InvariantCulture, out long id) || id < 1)
             {
                 throw new FormatException($"'{member}' is not a valid member. Give its ID and its address, such as 1=127.0.0.1:7001.");
             }
@@ -60,6 +60,6 @@ public static class MemberEndPoint
     }
 
     /// <summary>Formats any address as users write it. .NET's own ToString prefixes a host name with its address family.</summary>
-    internal static string Text(EndPoint address) =>
+    internal static string ToText(EndPoint address) =>
         address is DnsEndPoint name ? string.Create(CultureInfo.InvariantCulture, $"{name.Host}:{name.Port}") : $"{address}";
 }

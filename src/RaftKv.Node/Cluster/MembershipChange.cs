@@ -8,7 +8,7 @@ namespace RaftKv.Node;
 public sealed class MembershipChange
 {
     // The following kinds continue the numbering of MemberChangeKind, which covers only changes to a single member.
-    private const MemberChangeKind ActivationKind = (MemberChangeKind)6;
+    private const MemberChangeKind FormatActivationKind = (MemberChangeKind)6;
 
     // Not a change but a query for the member at an address.
     private const MemberChangeKind LookupKind = (MemberChangeKind)7;
@@ -17,18 +17,18 @@ public sealed class MembershipChange
     private const byte PromoteIfCaughtUpKind = 8;
 
     // A leadership transfer. It does not change the configuration, but is routed to the leader in the same way.
-    private const MemberChangeKind HandOverKind = (MemberChangeKind)9;
+    private const MemberChangeKind LeadershipTransferKind = (MemberChangeKind)9;
 
     private const byte ForcedFlag = 0x80;
 
     private readonly NodeId _node;
-    private readonly NodeId _replaced;
+    private readonly NodeId _replacedNode;
     private readonly MemberChangeKind _kind;
     private readonly string? _address;
 
     private MembershipChange(MemberChangeKind kind, NodeId node, string? address = null, NodeId replaced = default)
     {
-        (_kind, _node, _address, _replaced) = (kind, node, address, replaced);
+        (_kind, _node, _address, _replacedNode) = (kind, node, address, replaced);
     }
 
     /// <summary>Adds a member. It starts as a learner, and the leader promotes it once it has caught up.</summary>
@@ -67,7 +67,7 @@ public sealed class MembershipChange
     public static MembershipChange Promote(NodeId node) => new(MemberChangeKind.Join, node);
 
     /// <summary>Like <see cref="Promote"/>, but fails with <see cref="RaftKvError.LearnerNotReady"/> while the learner is far behind.</summary>
-    public static MembershipChange PromoteIfCaughtUp(NodeId node) => new(MemberChangeKind.Join, node) { NeedsCaughtUp = true };
+    public static MembershipChange PromoteIfCaughtUp(NodeId node) => new(MemberChangeKind.Join, node) { RequiresCaughtUpLearner = true };
 
     /// <summary>Makes a voter a learner. It is not promoted again automatically.</summary>
     public static MembershipChange Demote(NodeId node) => new(MemberChangeKind.AddLearner, node);
@@ -81,56 +81,58 @@ public sealed class MembershipChange
     /// <summary>
     /// Activates the newest log format that the leader's build supports. Fails while a member is unreachable or does not support that format.
     /// </summary>
-    public static MembershipChange ActivateFormat() => new(ActivationKind, NodeId.None);
+    public static MembershipChange ActivateFormat() => new(FormatActivationKind, NodeId.None);
 
     /// <summary>Returns a copy of the change that is applied even if the reachable voters would no longer form a quorum.</summary>
     /// <remarks>Without a quorum, nothing can be written and the change cannot be undone until enough voters are running.</remarks>
-    public MembershipChange Force() => new(_kind, _node, _address, _replaced) { NeedsCaughtUp = NeedsCaughtUp, IsForced = true };
+    public MembershipChange Force() =>
+        new(_kind, _node, _address, _replacedNode) { RequiresCaughtUpLearner = RequiresCaughtUpLearner, IsForced = true };
 
     /// <summary>
     /// Adds a learner, unless the node is already a member. Its address may still be recorded for another member that is gone or has moved.
     /// </summary>
-    internal static MembershipChange Admit(NodeId node, string address) => new(MemberChangeKind.AddLearner, node, address) { IsAdmission = true };
+    internal static MembershipChange AdmitAsLearner(NodeId node, string address) =>
+        new(MemberChangeKind.AddLearner, node, address) { IsAdmission = true };
 
-    internal static MembershipChange Readdress(NodeId node, string address) => new(MemberChangeKind.Readdress, node, address);
+    internal static MembershipChange ChangeAddress(NodeId node, string address) => new(MemberChangeKind.Readdress, node, address);
 
     internal bool IsAdmission { get; private init; }
 
     /// <summary>Queries which member is at an address. Changes nothing.</summary>
-    internal static MembershipChange Lookup(EndPoint address) => new(LookupKind, NodeId.None, MemberEndPoint.Format(address));
+    internal static MembershipChange LookupByAddress(EndPoint address) => new(LookupKind, NodeId.None, MemberEndPoint.Format(address));
 
-    internal static MembershipChange HandOver(NodeId node) => new(HandOverKind, node);
+    internal static MembershipChange TransferLeadership(NodeId node) => new(LeadershipTransferKind, node);
 
-    internal bool IsHandOver => _kind == HandOverKind;
+    internal bool IsLeadershipTransfer => _kind == LeadershipTransferKind;
 
     internal bool IsLookup => _kind == LookupKind;
 
     internal bool IsForced { get; private init; }
 
-    internal bool NeedsCaughtUp { get; private init; }
+    internal bool RequiresCaughtUpLearner { get; private init; }
 
     /// <summary>The kind's wire value for a leader that supports the quorum and catch-up checks.</summary>
-    internal byte CheckedWireKind => (byte)((NeedsCaughtUp ? PromoteIfCaughtUpKind : (byte)_kind) | (IsForced ? ForcedFlag : 0));
+    internal byte WireKindWithFlags => (byte)((RequiresCaughtUpLearner ? PromoteIfCaughtUpKind : (byte)_kind) | (IsForced ? ForcedFlag : 0));
 
-    internal bool IsActivation => _kind == ActivationKind;
+    internal bool IsFormatActivation => _kind == FormatActivationKind;
 
     internal NodeId Node => _node;
 
-    internal NodeId Replaced => _replaced;
+    internal NodeId ReplacedNode => _replacedNode;
 
     internal MemberChangeKind Kind => _kind;
 
     internal string? Address => _address;
 
     /// <summary>Creates a change from the fields of a request. Returns null if they are invalid.</summary>
-    internal static MembershipChange? Read(byte kind, NodeId node, string? address, NodeId replaced)
+    internal static MembershipChange? FromWire(byte kind, NodeId node, string? address, NodeId replaced)
     {
         if (kind >= ForcedFlag)
-            return Read((byte)(kind - ForcedFlag), node, address, replaced)?.Force();
+            return FromWire((byte)(kind - ForcedFlag), node, address, replaced)?.Force();
         if (kind == PromoteIfCaughtUpKind)
             return node.Value >= 1 && replaced == NodeId.None && address is null ? PromoteIfCaughtUp(node) : null;
         MemberChangeKind changeKind = (MemberChangeKind)kind;
-        if (changeKind == ActivationKind)
+        if (changeKind == FormatActivationKind)
             return node == NodeId.None && replaced == NodeId.None && address is null ? ActivateFormat() : null;
         if (changeKind == LookupKind)
         {
@@ -141,7 +143,7 @@ public sealed class MembershipChange
         {
             MemberChangeKind.AddLearner or MemberChangeKind.Join => true,
             MemberChangeKind.AddWitness or MemberChangeKind.Readdress => address is not null,
-            MemberChangeKind.Remove or HandOverKind => address is null,
+            MemberChangeKind.Remove or LeadershipTransferKind => address is null,
             _ => false,
         };
         bool replaces = replaced != NodeId.None;
@@ -151,29 +153,29 @@ public sealed class MembershipChange
     }
 
     /// <summary>Whether the change only adds the given node.</summary>
-    internal bool IsAdditionOf(NodeId node) => _node == node && _replaced == NodeId.None && _address is not null
+    internal bool IsAdditionOf(NodeId node) => _node == node && _replacedNode == NodeId.None && _address is not null
         && _kind is MemberChangeKind.Join or MemberChangeKind.AddLearner or MemberChangeKind.AddWitness;
 
     /// <summary>Describes the change, for logs.</summary>
     public override string ToString()
     {
-        if (IsActivation)
+        if (IsFormatActivation)
             return "ActivateFormat";
-        if (IsHandOver)
+        if (IsLeadershipTransfer)
             return $"HandOver {_node}";
         string suffix = (_address is null ? "" : $" at {_address}") + (IsForced ? " by force" : "");
-        return _replaced == NodeId.None ? $"{_kind} {_node}{suffix}" : $"{_kind} {_node}{suffix} replacing {_replaced}";
+        return _replacedNode == NodeId.None ? $"{_kind} {_node}{suffix}" : $"{_kind} {_node}{suffix} replacing {_replacedNode}";
     }
 
     /// <param name="current">The configuration.</param>
-    /// <param name="newest">The newest log format that this build supports.</param>
-    internal bool IsInEffect(Configuration current, LogFormat newest)
+    /// <param name="newestFormat">The newest log format that this build supports.</param>
+    internal bool IsInEffect(Configuration current, LogFormat newestFormat)
     {
         if (IsAdmission)
             return current.IsMember(_node);
-        if (IsActivation)
-            return !current.IsJoint && current.Format.IsAtLeast(newest);
-        if (current.IsJoint || (_replaced != NodeId.None && current.IsMember(_replaced)))
+        if (IsFormatActivation)
+            return !current.IsJoint && current.Format.IsAtLeast(newestFormat);
+        if (current.IsJoint || (_replacedNode != NodeId.None && current.IsMember(_replacedNode)))
             return false;
         if (_address is not null && current.AddressOf(_node) != _address)
             return false;
@@ -197,10 +199,10 @@ public sealed class MembershipChange
             return _kind == MemberChangeKind.Remove || current.IsMember(_node) ? null : $"There is no member {_node}.";
         if (_node.Value < 1)
             return "A member ID must be 1 or more.";
-        if (_replaced == _node)
+        if (_replacedNode == _node)
             return $"Member {_node} cannot replace itself.";
-        if (_replaced != NodeId.None && !current.IsMember(_replaced) && !current.IsMember(_node))
-            return $"There is no member {_replaced} to replace.";
+        if (_replacedNode != NodeId.None && !current.IsMember(_replacedNode) && !current.IsMember(_node))
+            return $"There is no member {_replacedNode} to replace.";
         if (current.AddressOf(_node) is { } known && known != _address)
             return $"Member {_node} already exists at {known}. Move it, or give the new member another ID.";
         foreach (NodeId member in current.Members())
@@ -213,11 +215,11 @@ public sealed class MembershipChange
         return null;
     }
 
-    internal MemberChange[] Steps()
+    internal MemberChange[] ToMemberChanges()
     {
         MemberChange step = new(_kind, _node, _address);
-        return _replaced == NodeId.None ? [step] : [step, new MemberChange(MemberChangeKind.Remove, _replaced)];
+        return _replacedNode == NodeId.None ? [step] : [step, new MemberChange(MemberChangeKind.Remove, _replacedNode)];
     }
 
-    internal ChangeMode Mode => _replaced == NodeId.None ? ChangeMode.Automatic : ChangeMode.Joint;
+    internal ChangeMode Mode => _replacedNode == NodeId.None ? ChangeMode.Automatic : ChangeMode.Joint;
 }

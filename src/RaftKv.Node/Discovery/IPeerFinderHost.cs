@@ -24,25 +24,25 @@ internal interface IPeerFinderHost
     bool IsConnected(NodeId peer);
 
     /// <summary>Starts a discovery lookup, which ends with <see cref="PeerFinder.OnLookupCompleted"/>.</summary>
-    void LookUp();
+    void StartLookup();
 
     /// <summary>Probes an address. Ends with <see cref="PeerFinder.OnProbeResponse"/> or <see cref="PeerFinder.OnProbeFailed"/>.</summary>
     void SendProbe(string address, PeerReport request);
 
     /// <summary>Durably stores a report with its bootstrap proposal, replacing the previous one.</summary>
-    void Bind(PeerReport report);
+    void PersistBinding(PeerReport report);
 
     /// <summary>Starts an empty log with the agreed configuration.</summary>
     void Bootstrap(Configuration proposal);
 
-    /// <summary>Submits a membership change to the local driver. Ends with <see cref="PeerFinder.ChangeEnded"/>.</summary>
-    void Change(MembershipChange change);
+    /// <summary>Submits a membership change to the local driver. Ends with <see cref="PeerFinder.OnChangeCompleted"/>.</summary>
+    void SubmitChange(MembershipChange change);
 
     /// <summary>Replaces the peers of the transport.</summary>
-    void Connect(IReadOnlyDictionary<NodeId, string> peers);
+    void SetPeers(IReadOnlyDictionary<NodeId, string> peers);
 
     /// <summary>Writes a line to the log.</summary>
-    void Log(DiscoveryEvent kind, string message);
+    void Log(DiscoveryLogKind kind, string message);
 
     /// <summary>Probes have shown two nodes of different clusters. Called for each probe that shows it.</summary>
     void ReportClusterMismatch(PeerReport first, PeerReport other);

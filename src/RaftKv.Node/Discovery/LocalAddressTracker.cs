@@ -8,49 +8,49 @@ namespace RaftKv.Node.Discovery;
 internal sealed class LocalAddressTracker(PeerFinderOptions options)
 {
     private readonly SortedSet<string> _reachedAddresses = new(StringComparer.Ordinal);
-    private string _guess = options.Address;
-    private string _confirmed = options.IsAddressConfigured ? options.Address : "";
-    private string _translated = "";
+    private string _guessedAddress = options.Address;
+    private string _confirmedAddress = options.IsAddressConfigured ? options.Address : "";
+    private string _natAddress = "";
 
     /// <summary>The address that reports advertise. If empty, the local address of each connection is used.</summary>
-    public string Advertised => _translated.Length > 0 ? _translated : options.Address;
+    public string AdvertisedAddress => _natAddress.Length > 0 ? _natAddress : options.Address;
 
     /// <summary>The address at which another replica has reached this one, or the configured address. Empty while there is neither.</summary>
-    public string Confirmed => _translated.Length > 0 ? _translated : _confirmed;
+    public string ConfirmedAddress => _natAddress.Length > 0 ? _natAddress : _confirmedAddress;
 
     /// <summary>The best address that is known.</summary>
-    public string Best => Confirmed.Length > 0 ? Confirmed : _guess;
+    public string BestAddress => ConfirmedAddress.Length > 0 ? ConfirmedAddress : _guessedAddress;
 
     /// <summary>
     /// Records a connection's local address. If the replica has probed itself, that may be a loopback or bridge address, so it is only a fallback.
     /// </summary>
-    public void RecordLocalAddress(string local, bool isToSelf)
+    public void RecordLocalAddress(string localAddress, bool isToSelf)
     {
-        if (_guess.Length == 0 || !isToSelf)
-            _guess = local;
+        if (_guessedAddress.Length == 0 || !isToSelf)
+            _guessedAddress = localAddress;
     }
 
     /// <summary>Another replica's probe has arrived at a local address.</summary>
-    public void OnProbeReceived(ProbeRoute? route, string local)
+    public void OnProbeReceived(ProbeRoute? route, string localAddress)
     {
-        RecordLocalAddress(local, isToSelf: false);
+        RecordLocalAddress(localAddress, isToSelf: false);
         if (options.IsAddressConfigured)
             return;
-        if (route is { Dialed.Length: > 0 } && route.TranslatedRun == options.RunId)
-            _translated = route.Dialed;
+        if (route is { DialedAddress.Length: > 0 } && route.RunIdBehindNat == options.RunId)
+            _natAddress = route.DialedAddress;
 
         // Only a new address replaces the last one, so that a machine with several addresses does not flap between them.
-        bool isDirect = route is null || route.Dialed == local;
-        if (isDirect && (_confirmed.Length == 0 || !IsLoopback(local)) && _reachedAddresses.Count < PeerContacts.CountMax
-            && _reachedAddresses.Add(local))
-            _confirmed = local;
+        bool isDirect = route is null || route.DialedAddress == localAddress;
+        if (isDirect && (_confirmedAddress.Length == 0 || !IsLoopback(localAddress)) && _reachedAddresses.Count < PeerContactTable.CountMax
+            && _reachedAddresses.Add(localAddress))
+            _confirmedAddress = localAddress;
     }
 
     /// <summary>Called when another process has responded at an address, which is therefore not this replica's.</summary>
     public void Invalidate(string address)
     {
-        if (address == _translated)
-            _translated = "";
+        if (address == _natAddress)
+            _natAddress = "";
     }
 
     private static bool IsLoopback(string address) => IPEndPoint.TryParse(address, out IPEndPoint? parsed) && IPAddress.IsLoopback(parsed.Address);

@@ -6,21 +6,21 @@ namespace RaftKv.Node.Discovery;
 internal sealed class PeerContact(string address)
 {
     /// <summary>A tick so far in the past that every timeout has expired.</summary>
-    public const long Never = int.MinValue;
+    public const long NeverTick = int.MinValue;
 
-    private long _run;
-    private long _formerRun;
+    private long _runId;
+    private long _previousRunId;
 
     public string Address { get; } = address;
 
-    /// <summary>When discovery last returned this address, or <see cref="Never"/> if the last complete discovery result omitted it.</summary>
-    public long DiscoveredAt { get; set; } = Never;
+    /// <summary>When discovery last returned this address, or <see cref="NeverTick"/> if the last complete discovery result omitted it.</summary>
+    public long DiscoveredAt { get; set; } = NeverTick;
 
     /// <summary>The node that a discovered replica has reported to be at this address, and when.</summary>
-    public (NodeId Node, long At) Referral { get; set; } = (NodeId.None, Never);
+    public (NodeId Node, long At) Referral { get; set; } = (NodeId.None, NeverTick);
 
     /// <summary>The process that last advertised this address as its own.</summary>
-    public long AdvertisedBy { get; set; }
+    public long AdvertiserRunId { get; set; }
 
     /// <summary>Whether this node's own discovery led to the node that sent <see cref="Response"/>.</summary>
     public bool IsDiscovered { get; set; }
@@ -29,18 +29,18 @@ internal sealed class PeerContact(string address)
     public int SuccessStreak { get; private set; }
 
     /// <summary>How many probes in a row have failed.</summary>
-    public int Failures { get; private set; }
+    public int FailureStreak { get; private set; }
 
     /// <summary>Whether different processes take turns responding here, as behind a load balancer.</summary>
-    public bool IsShared { get; private set; }
+    public bool IsLoadBalanced { get; private set; }
 
     /// <summary>When discovery last returned this address, or a node there last made contact.</summary>
-    public long LastSeenAt { get; set; } = Never;
+    public long LastSeenAt { get; set; } = NeverTick;
 
     /// <summary>When a configuration or another node last mentioned this address.</summary>
-    public long MentionedAt { get; set; } = Never;
+    public long MentionedAt { get; set; } = NeverTick;
 
-    public long ProbedAt { get; set; } = Never;
+    public long ProbedAt { get; set; } = NeverTick;
 
     public bool IsProbing { get; set; }
 
@@ -48,31 +48,32 @@ internal sealed class PeerContact(string address)
     public bool IsProbeDue { get; set; }
 
     /// <summary>How many times this node had bound itself to a proposal when it sent the last probe.</summary>
-    public int BindingsAtProbe { get; set; }
+    public int BindingCountAtProbe { get; set; }
 
     /// <summary>How many times this node had bound itself to a proposal when it sent the probe that <see cref="Response"/> responds to.</summary>
-    public int BindingsAtResponse { get; set; }
+    public int BindingCountAtResponse { get; set; }
 
     /// <summary>The response to the last completed probe, or null if it failed.</summary>
     public PeerReport? Response { get; set; }
 
     /// <summary>Why there is no response.</summary>
-    public string Failure { get; set; } = "no response yet";
+    public string FailureReason { get; set; } = "no response yet";
 
     public void RecordResponse(PeerReport response)
     {
-        if (response.RunId != _run)
-            (IsShared, _formerRun, _run, SuccessStreak) = (IsShared || response.RunId == _formerRun, _run, response.RunId, 0);
-        (IsProbing, Response, BindingsAtResponse, Failures) = (false, response, BindingsAtProbe, 0);
+        if (response.RunId != _runId)
+            (IsLoadBalanced, _previousRunId, _runId, SuccessStreak) = (IsLoadBalanced || response.RunId == _previousRunId, _runId, response.RunId, 0);
+        (IsProbing, Response, BindingCountAtResponse, FailureStreak) = (false, response, BindingCountAtProbe, 0);
         SuccessStreak++;
     }
 
     public void RecordFailure(string reason)
     {
-        (IsProbing, Response, Failure, SuccessStreak) = (false, null, reason.TrimEnd('.'), 0);
-        Failures++;
+        (IsProbing, Response, FailureReason, SuccessStreak) = (false, null, reason.TrimEnd('.'), 0);
+        FailureStreak++;
     }
 
     /// <summary>Forgets the results of earlier probes and look-ups.</summary>
-    public void Reset() => (Response, ProbedAt, SuccessStreak, Failures, DiscoveredAt, Referral) = (null, Never, 0, 0, Never, (NodeId.None, Never));
+    public void Reset() =>
+        (Response, ProbedAt, SuccessStreak, FailureStreak, DiscoveredAt, Referral) = (null, NeverTick, 0, 0, NeverTick, (NodeId.None, NeverTick));
 }

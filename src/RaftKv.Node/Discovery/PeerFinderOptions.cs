@@ -11,12 +11,12 @@ internal sealed class PeerFinderOptions
     public required long RunId { get; init; }
 
     /// <summary>The number of initial members.</summary>
-    public required int Voters { get; init; }
+    public required int InitialVoterCount { get; init; }
 
     public required bool MayBootstrap { get; init; }
 
     /// <summary>The number of entries in the setting <c>Peers</c>, or 0 if the application provides the addresses.</summary>
-    public int ListedPeers { get; init; }
+    public int ListedPeerCount { get; init; }
 
     public string? Zone { get; init; }
 
@@ -34,6 +34,6 @@ internal sealed class PeerFinderOptions
     /// <summary>Whether the user configured <see cref="Address"/> explicitly. Nothing overrides it then.</summary>
     public bool IsAddressConfigured { get; init; }
 
-    /// <summary>The last report passed to <see cref="IPeerFinderHost.Bind"/> in any run, or null.</summary>
+    /// <summary>The last report passed to <see cref="IPeerFinderHost.PersistBinding"/> in any run, or null.</summary>
     public PeerReport? StoredBinding { get; init; }
 }

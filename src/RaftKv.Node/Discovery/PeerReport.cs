@@ -23,9 +23,9 @@ internal sealed record PeerReport
     public bool HasCluster { get; init; }
 
     /// <summary>The identity of that cluster, or 0 if the node knows none.</summary>
-    public long Cluster { get; init; }
+    public long ClusterIdentity { get; init; }
 
-    public LogPosition Last { get; init; }
+    public LogPosition LastLogPosition { get; init; }
 
     public NodeId Leader { get; init; }
 
@@ -39,7 +39,7 @@ internal sealed record PeerReport
     public bool MayBootstrap { get; init; }
 
     /// <summary>Why no node that knows this one may bootstrap a cluster now. Empty if there is no objection.</summary>
-    public string Objection { get; init; } = "";
+    public string BootstrapObjection { get; init; } = "";
 
     /// <summary>The bootstrap proposal that the node is durably bound to, as the first entry of the future log. Null if there is none.</summary>
     public Configuration? Proposal { get; init; }

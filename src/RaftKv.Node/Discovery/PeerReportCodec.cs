@@ -7,14 +7,14 @@ namespace RaftKv.Node.Discovery;
 /// <summary>Encodes a <see cref="PeerReport"/> for the wire and for the file <c>binding</c>; see docs/internals/wire.md.</summary>
 internal static class PeerReportCodec
 {
-    /// <summary>Large enough for <see cref="PeerContacts.CountMax"/> addresses of the maximum length.</summary>
+    /// <summary>Large enough for <see cref="PeerContactTable.CountMax"/> addresses of the maximum length.</summary>
     public const int BytesMax = 512 * 1024;
 
-    private const byte HasCluster = 1;
-    private const byte MayBootstrap = 2;
-    private const byte IsProposalStarted = 4;
-    private const byte IsDiscovered = 1;
-    private const byte IsUnlisted = 2;
+    private const byte HasClusterFlag = 1;
+    private const byte MayBootstrapFlag = 2;
+    private const byte ProposalStartedFlag = 4;
+    private const byte DiscoveredFlag = 1;
+    private const byte UnlistedFlag = 2;
 
     public static byte[] Encode(PeerReport report)
     {
@@ -22,7 +22,8 @@ internal static class PeerReportCodec
         using BinaryWriter writer = new(bytes, Encoding.UTF8);
         ReadOnlySpan<long> numbers =
         [
-            report.Node.Value, report.Incarnation, report.RunId, report.Cluster, report.Last.Term.Value, report.Last.Index.Value, report.Leader.Value,
+            report.Node.Value, report.Incarnation, report.RunId, report.ClusterIdentity, report.LastLogPosition.Term.Value,
+            report.LastLogPosition.Index.Value, report.Leader.Value,
             report.JoinTarget.Value,
         ];
         foreach (long number in numbers)
@@ -33,22 +34,22 @@ internal static class PeerReportCodec
             writer.Write((ushort)format.Machine);
         }
 
-        writer.Write((byte)((report.HasCluster ? HasCluster : 0) | (report.MayBootstrap ? MayBootstrap : 0) | (report.IsProposalStarted
-            ? IsProposalStarted
+        writer.Write((byte)((report.HasCluster ? HasClusterFlag : 0) | (report.MayBootstrap ? MayBootstrapFlag : 0) | (report.IsProposalStarted
+            ? ProposalStartedFlag
             : 0)));
-        Write(writer, report.Proposal is null ? [] : ConfigurationCodec.Encode(report.Proposal));
-        Write(writer, Encoding.UTF8.GetBytes(report.Address));
-        Write(writer, Encoding.UTF8.GetBytes(report.LeaderAddress));
-        Write(writer, Encoding.UTF8.GetBytes(report.Objection));
+        WriteField(writer, report.Proposal is null ? [] : ConfigurationCodec.Encode(report.Proposal));
+        WriteField(writer, Encoding.UTF8.GetBytes(report.Address));
+        WriteField(writer, Encoding.UTF8.GetBytes(report.LeaderAddress));
+        WriteField(writer, Encoding.UTF8.GetBytes(report.BootstrapObjection));
         writer.Write((ushort)report.KnownAddresses.Count);
         foreach (string address in report.KnownAddresses)
-            Write(writer, Encoding.UTF8.GetBytes(address));
+            WriteField(writer, Encoding.UTF8.GetBytes(address));
         if (report.Route is { } route)
         {
-            writer.Write((byte)((route.IsDiscovered ? IsDiscovered : 0) | (route.IsUnlisted ? IsUnlisted : 0)));
-            writer.Write(route.TranslatedRun);
-            Write(writer, Encoding.UTF8.GetBytes(route.Dialed));
-            Write(writer, Encoding.UTF8.GetBytes(report.Zone ?? ""));
+            writer.Write((byte)((route.IsDiscovered ? DiscoveredFlag : 0) | (route.IsSenderUnlisted ? UnlistedFlag : 0)));
+            writer.Write(route.RunIdBehindNat);
+            WriteField(writer, Encoding.UTF8.GetBytes(route.DialedAddress));
+            WriteField(writer, Encoding.UTF8.GetBytes(report.Zone ?? ""));
             writer.Write(report.Ordinal ?? -1);
         }
 
@@ -86,18 +87,18 @@ internal static class PeerReportCodec
             Node = new NodeId(numbers[0]),
             Incarnation = numbers[1],
             RunId = numbers[2],
-            Cluster = numbers[3],
-            Last = new LogPosition(new Term(numbers[4]), new LogIndex(numbers[5])),
+            ClusterIdentity = numbers[3],
+            LastLogPosition = new LogPosition(new Term(numbers[4]), new LogIndex(numbers[5])),
             Leader = new NodeId(numbers[6]),
             JoinTarget = new NodeId(numbers[7]),
             Formats = formats,
-            HasCluster = (flags & HasCluster) != 0,
-            MayBootstrap = (flags & MayBootstrap) != 0,
-            IsProposalStarted = (flags & IsProposalStarted) != 0,
+            HasCluster = (flags & HasClusterFlag) != 0,
+            MayBootstrap = (flags & MayBootstrapFlag) != 0,
+            IsProposalStarted = (flags & ProposalStartedFlag) != 0,
             Proposal = proposal,
             Address = ReadText(reader),
             LeaderAddress = ReadText(reader),
-            Objection = ReadText(reader),
+            BootstrapObjection = ReadText(reader),
             KnownAddresses = [.. Enumerable.Range(0, reader.ReadUInt16()).Select(_ => ReadText(reader))],
             Route = HasMore(reader) ? ReadRoute(reader) : null,
             Zone = HasMore(reader) && ReadText(reader) is { Length: > 0 } zone ? zone : null,
@@ -110,22 +111,22 @@ internal static class PeerReportCodec
     private static ProbeRoute ReadRoute(BinaryReader reader)
     {
         byte flags = reader.ReadByte();
-        return new ProbeRoute((flags & IsDiscovered) != 0)
+        return new ProbeRoute((flags & DiscoveredFlag) != 0)
         {
-            IsUnlisted = (flags & IsUnlisted) != 0,
-            TranslatedRun = reader.ReadInt64(),
-            Dialed = ReadText(reader),
+            IsSenderUnlisted = (flags & UnlistedFlag) != 0,
+            RunIdBehindNat = reader.ReadInt64(),
+            DialedAddress = ReadText(reader),
         };
     }
 
     private static bool IsValid(PeerReport report) =>
         report.Node.Value > 0 && report.Formats.IsValid && report.Proposal is not { Identity: 0 } && report.KnownAddresses.All(IsAddress)
         && (report.Address.Length == 0 || IsAddress(report.Address)) && (report.LeaderAddress.Length == 0 || IsAddress(report.LeaderAddress))
-        && (report.Route is not { Dialed.Length: > 0 } route || IsAddress(route.Dialed));
+        && (report.Route is not { DialedAddress.Length: > 0 } route || IsAddress(route.DialedAddress));
 
     private static bool IsAddress(string text) => MemberAddress.IsValid(text) && MemberEndPoint.TryParse(text, out _);
 
-    private static void Write(BinaryWriter writer, byte[] field)
+    private static void WriteField(BinaryWriter writer, byte[] field)
     {
         writer.Write(checked((ushort)field.Length));
         writer.Write(field);

@@ -5,13 +5,13 @@ namespace RaftKv.Node.Discovery;
 internal sealed record ProbeRoute(bool IsDiscovered)
 {
     /// <summary>Whether the sender is missing from its own discovery results. Other replicas cannot be expected to discover it either.</summary>
-    public bool IsUnlisted { get; init; }
+    public bool IsSenderUnlisted { get; init; }
 
     /// <summary>In a request, the address that was dialed.</summary>
-    public string Dialed { get; init; } = "";
+    public string DialedAddress { get; init; } = "";
 
     /// <summary>
-    /// In a request, the run number of the process that responds at <see cref="Dialed"/> but not at its advertised address; otherwise 0.
+    /// In a request, the run number of the process that responds at <see cref="DialedAddress"/> but not at its advertised address; otherwise 0.
     /// </summary>
-    public long TranslatedRun { get; init; }
+    public long RunIdBehindNat { get; init; }
 }

@@ -26,7 +26,7 @@ public sealed class CommandApplier(
     Action<LogPosition, ReadOnlyMemory<byte>, int>? attest = null) : ICommandResults
 {
     private readonly List<Command> _commands = [];
-    private readonly List<long> _ownRequests = [];
+    private readonly List<long> _localRequestIds = [];
     private readonly List<ReadOnlyMemory<byte>> _results = [];
     private ProposalResultList _proposalResults = [];
     private long _session = session;
@@ -34,7 +34,7 @@ public sealed class CommandApplier(
     private LogFormat _format = LogFormat.First;
 
     // The batch index of the command that the state machine is applying, as it last reported, or -1.
-    private int _currentCommand = -1;
+    private int _currentCommandIndex = -1;
 
     /// <summary>Applies entries in order and returns the results of this node's own proposals among them.</summary>
     /// <param name="pages">One or more consecutive, non-empty pages of entries.</param>
@@ -84,13 +84,13 @@ public sealed class CommandApplier(
     internal void DiscardBatch()
     {
         _commands.Clear();
-        _ownRequests.Clear();
+        _localRequestIds.Clear();
         _results.Clear();
     }
 
-    void ICommandResults.Begin(int index) => _currentCommand = index;
+    void ICommandResults.Begin(int index) => _currentCommandIndex = index;
 
-    bool ICommandResults.IsAwaited(int index) => _ownRequests[index] != 0;
+    bool ICommandResults.IsAwaited(int index) => _localRequestIds[index] != 0;
 
     void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) => _results[index] = result;
 
@@ -104,9 +104,9 @@ public sealed class CommandApplier(
             return;
         if (!(spoken ?? LogFormatRange.First).Covers(_format))
             throw StopReasons.FormatNotSupported(self, _format, spoken ?? LogFormatRange.First);
-        if (CommandEnvelope.TryReadAttestation(entry.Payload, out ReadOnlyMemory<byte> from))
+        if (CommandEnvelope.TryReadAttestation(entry.Payload, out ReadOnlyMemory<byte> sliceStart))
         {
-            Attest(entry.Position, from);
+            RequestSliceDigest(entry.Position, sliceStart);
             return;
         }
         if (!CommandEnvelope.TryReadHeader(entry.Payload.Span, out NodeId origin, out long originSession, out long requestId))
@@ -117,18 +117,18 @@ public sealed class CommandApplier(
             };
         }
         _commands.Add(new Command(entry.Position, entry.Payload[CommandEnvelope.HeaderBytes..], _format.Machine));
-        _ownRequests.Add(origin == self && originSession == _session ? requestId : 0);
+        _localRequestIds.Add(origin == self && originSession == _session ? requestId : 0);
         _results.Add(default);
     }
 
     // Skips the slice unless the active format enables attestation. A log that was reset may lack the configuration that enabled it, and the format
     // to hash in is then unknown.
-    private void Attest(LogPosition position, ReadOnlyMemory<byte> from)
+    private void RequestSliceDigest(LogPosition position, ReadOnlyMemory<byte> sliceStart)
     {
-        if (attest is null || _format.Library < LibraryFormat.Attestations)
+        if (attest is null || _format.Library < LibraryFormatVersions.FirstWithAttestations)
             return;
         ApplyCommands();
-        attest(position, from, _format.Machine);
+        attest(position, sliceStart, _format.Machine);
     }
 
     // Applies all collected commands, and adds their results to those of the current call.
@@ -136,7 +136,7 @@ public sealed class CommandApplier(
     {
         if (_commands.Count == 0)
             return;
-        _currentCommand = -1;
+        _currentCommandIndex = -1;
         try
         {
             machine.Apply(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_commands), this);
@@ -157,17 +157,17 @@ public sealed class CommandApplier(
     {
         if (_commands.Count == 1)
             return $"entry {_commands[0].Position}";
-        if (_currentCommand < 0 || _currentCommand >= _commands.Count)
+        if (_currentCommandIndex < 0 || _currentCommandIndex >= _commands.Count)
             return $"the entries {_commands[0].Position} to {_commands[^1].Position}";
-        return $"entry {_commands[_currentCommand].Position}, command {_currentCommand + 1} of {_commands.Count} in its batch";
+        return $"entry {_commands[_currentCommandIndex].Position}, command {_currentCommandIndex + 1} of {_commands.Count} in its batch";
     }
 
     private void CollectResults()
     {
         for (int i = 0; i < _commands.Count; i++)
         {
-            if (_ownRequests[i] != 0)
-                _proposalResults.Add(new ProposalAnswer(_ownRequests[i], new CommandResult(_commands[i].Position, _results[i])));
+            if (_localRequestIds[i] != 0)
+                _proposalResults.Add(new ProposalAnswer(_localRequestIds[i], new CommandResult(_commands[i].Position, _results[i])));
         }
     }
 }

@@ -22,39 +22,39 @@ public sealed class NodeDriver
     private readonly RaftCore _core;
     private readonly DriverState _state;
     private readonly DriverContext _context;
-    private readonly DriverParts _parts;
-    private readonly StopCoordinator _stopping;
+    private readonly DriverComponents _parts;
+    private readonly StopCoordinator _stopCoordinator;
     private readonly RepairCoordinator _repairs;
-    private readonly ReadyDispatch _dispatch;
-    private readonly Readiness _readiness;
+    private readonly ReadyDispatcher _dispatcher;
+    private readonly ReadinessTracker _readiness;
 
     // Null if the transport retains messages after Send returns.
-    private readonly InFlightReadys? _readys;
+    private readonly InFlightReadyTracker? _readyTracker;
 
     // Reported at the next tick, to avoid a loop: the core reacts with a message, which a full queue would drop and report again immediately.
-    private readonly SortedSet<NodeId> _unreachable = [];
+    private readonly SortedSet<NodeId> _unreachablePeers = [];
 
     /// <summary>Connects a core to its log, state machine, transport and observer.</summary>
     public NodeDriver(
         NodeDriverOptions options, RaftCore core, ILogSink log, IApplySink machine, ITransport transport, INodeObserver observer)
     {
         ArgumentNullException.ThrowIfNull(options);
-        RaftStatus start = core.Status;
-        (_core, _state) = (core, new DriverState(start));
+        RaftStatus initialStatus = core.Status;
+        (_core, _state) = (core, new DriverState(initialStatus));
         _context = new DriverContext(options, core, log, machine, transport, observer, _state);
-        _parts = new DriverParts(_context, start);
-        _stopping = new StopCoordinator(_context, _parts);
-        _repairs = new RepairCoordinator(_context, _parts, _stopping);
-        _readiness = new Readiness(_context, _parts, _stopping);
-        _readys = transport.KeepsMessages ? null : new InFlightReadys(core);
-        _dispatch = new ReadyDispatch(_context, _parts, _readys, _stopping);
-        options.MembersChanged?.Invoke(start.Configuration);
-        if (!_stopping.StopIfUnsupported(start.Configuration) && !_repairs.Begin(start.Configuration))
-            CampaignIfSoleVoter(start);
+        _parts = new DriverComponents(_context, initialStatus);
+        _stopCoordinator = new StopCoordinator(_context, _parts);
+        _repairs = new RepairCoordinator(_context, _parts, _stopCoordinator);
+        _readiness = new ReadinessTracker(_context, _parts, _stopCoordinator);
+        _readyTracker = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
+        _dispatcher = new ReadyDispatcher(_context, _parts, _readyTracker, _stopCoordinator);
+        options.MembersChanged?.Invoke(initialStatus.Configuration);
+        if (!_stopCoordinator.StopIfUnsupported(initialStatus.Configuration) && !_repairs.StartIfNeeded(initialStatus.Configuration))
+            CampaignIfSoleVoter(initialStatus);
     }
 
     /// <summary>Why the driver stopped, or null while it runs. A stopped driver rejects requests and ignores all other inputs.</summary>
-    public RaftKvException? StopReason => _stopping.Reason;
+    public RaftKvException? StopReason => _stopCoordinator.Reason;
 
     /// <summary>
     /// Whether the log is being repaired (<see cref="NodeDriverOptions.Damage"/>). Until that ends, the member rejects requests and takes no part in
@@ -69,7 +69,7 @@ public sealed class NodeDriver
     public bool IsRebuilding => _repairs.IsRebuilding;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
-    public bool IsStateDisputed => _parts.Attestation.IsDisputed;
+    public bool IsStateDisputed => _parts.DivergenceDetector.IsDisputed;
 
     /// <summary>
     /// Whether the log repair or state rebuild has finished. This driver then does nothing more, and a new driver with a new session continues from
@@ -84,9 +84,9 @@ public sealed class NodeDriver
     public ClusterHealth? Health => StopReason is null && _parts.Repair is null ? _parts.Autopilot.Health : null;
 
     /// <inheritdoc cref="StopCoordinator.IsHandedOver"/>
-    internal bool IsHandedOver => StopReason is not null || _stopping.IsHandedOver;
+    internal bool IsHandedOver => StopReason is not null || _stopCoordinator.IsHandedOver;
 
-    /// <inheritdoc cref="Readiness.StallReason"/>
+    /// <inheritdoc cref="ReadinessTracker.StallReason"/>
     internal string? StallReason => _readiness.StallReason;
 
     /// <summary>The last entry the machine has applied.</summary>
@@ -114,7 +114,7 @@ public sealed class NodeDriver
     public int PendingProposals => _parts.Requests.Proposals.Count;
 
     /// <summary>Whether a proposal has used more than half of its timeout, because of overload or because no leader accepts it.</summary>
-    public bool IsBehind => _parts.Requests.Proposals.IsBehind(_state.Tick);
+    public bool IsBehind => _parts.Requests.Proposals.IsBacklogged(_state.Tick);
 
     /// <summary>The number of this node's pending reads.</summary>
     public int PendingReads => _parts.Requests.Reads.Count;
@@ -124,8 +124,9 @@ public sealed class NodeDriver
     /// be delivered before any other input.
     /// </summary>
     public bool IsAtRest =>
-        _state.IsQuiesced && StopReason is null && !_stopping.IsRequested && _unreachable.Count == 0 && !_parts.Transfer.IsInstalling
-        && !_stopping.IsDraining && !IsRebuilding && _parts.Requests.Count + _parts.Membership.Count == 0;
+        _state.IsQuiesced && StopReason is null && !_stopCoordinator.IsStopRequested && _unreachablePeers.Count == 0
+            && !_parts.SnapshotTransfer.IsInstalling
+        && !_stopCoordinator.IsDraining && !IsRebuilding && _parts.Requests.Count + _parts.Membership.PendingCount == 0;
 
     /// <inheritdoc cref="RaftCore.UnwrittenBytes"/>
     public long UnwrittenBytes => _core.UnwrittenBytes;
@@ -146,21 +147,21 @@ public sealed class NodeDriver
     public void Handle(NodeInput input)
     {
         if (StopReason is { } reason)
-            _stopping.Refuse(input, reason);
+            _stopCoordinator.Refuse(input, reason);
         else if (input is FaultInput fault)
             Stop(fault.Reason);
-        else if (input is DrainInput drain)
-            _stopping.Drain(drain.GraceTicks);
-        else if (input is DrainedInput drained)
-            _stopping.Drained(drained);
-        else if (input is GraceEndedInput)
-            _parts.Shutdown.EndGrace();
+        else if (input is DrainStartedInput drain)
+            _stopCoordinator.Drain(drain.GraceTicks);
+        else if (input is DrainCompletedInput drained)
+            _stopCoordinator.OnDrained(drained);
+        else if (input is ShutdownTimeoutInput)
+            _parts.Shutdown.EndGracePeriod();
         else if (_parts.Repair is { } repair)
             _repairs.Handle(input, repair);
-        else if (_parts.Attestation.IsDistrusted && input is RequestInput or StateOpenedInput)
-            _stopping.Refuse(input, StopReasons.Rebuilding());
-        else if ((_stopping.IsRequested || _parts.Shutdown.RefusesRequests) && input is RequestInput)
-            _stopping.Refuse(input, StopReasons.Stopping());
+        else if (_parts.DivergenceDetector.IsStateUntrusted && input is RequestInput or StateOpenedInput)
+            _stopCoordinator.Refuse(input, StopReasons.Rebuilding());
+        else if ((_stopCoordinator.IsStopRequested || _parts.Shutdown.RefusesRequests) && input is RequestInput)
+            _stopCoordinator.Refuse(input, StopReasons.Stopping());
         else
             HandleWhileRunning(input);
     }
@@ -169,31 +170,31 @@ public sealed class NodeDriver
     public void Pump()
     {
         if (StopReason is null)
-            _stopping.AdvanceShutdown();
-        if (StopReason is not null || _parts.Transfer.IsInstalling || _parts.Repair is not null)
+            _stopCoordinator.AdvanceShutdown();
+        if (StopReason is not null || _parts.SnapshotTransfer.IsInstalling || _parts.Repair is not null)
             return;
-        _readys?.ReturnCompleted();
+        _readyTracker?.ReturnCompleted();
         do
         {
             _parts.Requests.Submit();
-            while (StopReason is null && !_parts.Transfer.IsInstalling && _core.HasReady)
-                _dispatch.Dispatch(_core.TakeReady());
-            if (_parts.Transfer.IsInstalling)
+            while (StopReason is null && !_parts.SnapshotTransfer.IsInstalling && _core.HasReady)
+                _dispatcher.Dispatch(_core.TakeReady());
+            if (_parts.SnapshotTransfer.IsInstalling)
                 return;
             _parts.Requests.Proposals.CompleteCommitted(_core);
             _parts.Requests.CatchUp.Advance();
             _parts.Membership.ReportCommitted();
             _parts.Requests.MustResubmit |= _parts.Membership.AdvanceRequests(_core) && _core.HasReady;
-            if (_stopping.IsRequested && StopReason is null)
-                _stopping.AdvanceStop();
+            if (_stopCoordinator.IsStopRequested && StopReason is null)
+                _stopCoordinator.AdvanceStop();
         }
         while (_parts.Requests.MustResubmit && StopReason is null);
-        if (_readys is not null && StopReason is null && !_core.HasReady)
-            _parts.Requests.Proposals.CollectEnvelopes(_core, _readys, Applied);
+        if (_readyTracker is not null && StopReason is null && !_core.HasReady)
+            _parts.Requests.Proposals.ReclaimEnvelopes(_core, _readyTracker, Applied);
         // A removed member stops only here, after its last messages to the others have been dispatched.
         if (_parts.Membership.IsRemoved(_core.Commit))
             Stop(StopReasons.Removed(_context.Options.Self));
-        _repairs.IsolateIfDistrusted();
+        _repairs.RebuildIfUntrusted();
     }
 
     /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
@@ -201,7 +202,7 @@ public sealed class NodeDriver
     public void Stop(RaftKvException reason)
     {
         ArgumentNullException.ThrowIfNull(reason);
-        _stopping.Stop(reason);
+        _stopCoordinator.Stop(reason);
     }
 
     private void HandleWhileRunning(NodeInput input)
@@ -209,7 +210,7 @@ public sealed class NodeDriver
         switch (input)
         {
             // Safe to drop during an installation: the report is repeated after the core resumes.
-            case PeerGoneInput when _parts.Transfer.IsInstalling:
+            case PeerGoneInput when _parts.SnapshotTransfer.IsInstalling:
                 break;
             case MessagesInput arrived:
                 for (int i = 0; i < arrived.Messages.Count; i++)
@@ -222,17 +223,17 @@ public sealed class NodeDriver
                 _parts.Requests.Add(request);
                 break;
             case MembersHeardInput received:
-                HandleMembers(received);
+                HandleAnnouncement(received);
                 break;
-            case ReportHeardInput received when ShutdownNotice.Decode(received.Report.Span) is { } notice:
-                _parts.Shutdown.OnNotice(received.From, notice);
+            case ReportHeardInput received when ShutdownAnnouncement.Decode(received.Report.Span) is { } notice:
+                _parts.Shutdown.OnAnnouncement(received.From, notice);
                 break;
             case ReportHeardInput received:
                 _parts.Autopilot.OnReport(received.From, received.Report.Span);
                 break;
             case PersistedInput persisted:
                 _core.Persisted(persisted.ReadyNumber);
-                _readys?.Persisted(persisted.ReadyNumber);
+                _readyTracker?.OnPersisted(persisted.ReadyNumber);
                 break;
             case TickInput:
                 HandleTick();
@@ -241,7 +242,7 @@ public sealed class NodeDriver
                 _core.LogRead(read.Range, read.Entries);
                 break;
             case PeerUnreachableInput peer:
-                _unreachable.Add(peer.Peer);
+                _unreachablePeers.Add(peer.Peer);
                 _parts.Membership.BootstrapGate.MarkUnreachable(peer.Peer);
                 break;
             case PeerGoneInput gone:
@@ -252,7 +253,7 @@ public sealed class NodeDriver
                     CampaignIfSoleVoter(_core.Status);
                 break;
             case StopInput:
-                _stopping.RequestStop();
+                _stopCoordinator.RequestStop();
                 break;
             case RepairHeardInput { Notice: var notice } received:
                 HandleRepair(received.From, notice);
@@ -264,21 +265,21 @@ public sealed class NodeDriver
                 HandleApplied(applied);
                 break;
             case InstallEndedInput:
-                HandleInstalled();
+                HandleSnapshotInstalled();
                 break;
-            case StateFetchedInput fetched when _stopping.StopIfUnsupported(fetched.Description.Configuration):
+            case StateFetchedInput fetched when _stopCoordinator.StopIfUnsupported(fetched.Description.Configuration):
                 break;
             default:
-                _parts.Transfer.Handle(input);
+                _parts.SnapshotTransfer.Handle(input);
                 break;
         }
     }
 
     private void Receive(Message message)
     {
-        if (_parts.Transfer.IsInstalling)
+        if (_parts.SnapshotTransfer.IsInstalling)
         {
-            _parts.Transfer.ReceiveWhileInstalling(message);
+            _parts.SnapshotTransfer.ReceiveWhileInstalling(message);
             return;
         }
         _parts.Membership.OnMessageFrom(message.From);
@@ -288,9 +289,9 @@ public sealed class NodeDriver
             _core.EndLease();
     }
 
-    private void HandleMembers(MembersHeardInput received)
+    private void HandleAnnouncement(MembersHeardInput received)
     {
-        if (_parts.Membership.OnNotice(received.From, received.Notice))
+        if (_parts.Membership.OnAnnouncement(received.From, received.Notice))
             Stop(StopReasons.Removed(_context.Options.Self));
         else if (_parts.Membership.ShouldReportNotAdmitted(received.Notice))
             _context.Observer.NotAdmitted(received.Notice.Configuration);
@@ -300,29 +301,29 @@ public sealed class NodeDriver
     {
         _state.Tick++;
         _parts.Shutdown.Tick();
-        if (_parts.Transfer.IsInstalling)
+        if (_parts.SnapshotTransfer.IsInstalling)
         {
-            _parts.Requests.Expire();
+            _parts.Requests.FailExpired();
             return;
         }
-        foreach (NodeId peer in _unreachable)
+        foreach (NodeId peer in _unreachablePeers)
             _core.ReportUnreachable(peer);
-        _unreachable.Clear();
+        _unreachablePeers.Clear();
         _parts.Membership.Formats.Tick(_core, _context.Transport);
         _parts.Membership.BootstrapGate.Tick();
         _core.Tick();
-        _parts.Startup.Tick();
+        _parts.StartupElection.Tick();
         _readiness.Tick();
-        _parts.Requests.TryAgain();
-        _parts.Requests.Expire();
+        _parts.Requests.ScheduleRetry();
+        _parts.Requests.FailExpired();
         _parts.Requests.HandOver.Tick(_state.Tick, _core);
         _repairs.CheckForDamage();
-        if (_parts.Attestation.IsDistrusted)
-            _parts.Requests.HandOver.Attempt(_core);
-        _parts.Attestation.Tick(ActiveFormat);
+        if (_parts.DivergenceDetector.IsStateUntrusted)
+            _parts.Requests.HandOver.AttemptTransfer(_core);
+        _parts.DivergenceDetector.Tick(ActiveFormat);
         _parts.Membership.Tick(_state.Tick, _core, _context.Transport);
         _parts.Autopilot.Tick();
-        _parts.Transfer.Tick();
+        _parts.SnapshotTransfer.Tick();
     }
 
     private void HandleApplied(AppliedInput applied)
@@ -330,13 +331,13 @@ public sealed class NodeDriver
         Invariant.Check(applied.Through.Index > _state.Applied);
         _state.Applied = applied.Through.Index;
         _core.Applied(_state.Applied);
-        _parts.Requests.Applied(applied);
+        _parts.Requests.OnApplied(applied);
     }
 
-    private void HandleInstalled()
+    private void HandleSnapshotInstalled()
     {
-        _parts.Transfer.End();
-        _parts.Attestation.OnStateReplaced();
+        _parts.SnapshotTransfer.CompleteInstall();
+        _parts.DivergenceDetector.OnStateReplaced();
         _parts.Requests.OnSnapshotInstalled();
     }
 
@@ -345,16 +346,16 @@ public sealed class NodeDriver
     private void HandleRepair(NodeId from, RepairNotice notice)
     {
         _parts.Membership.OnMessageFrom(from);
-        if (notice is RepairAsk request && !_parts.Transfer.IsInstalling)
+        if (notice is RepairAsk request && !_parts.SnapshotTransfer.IsInstalling)
             _context.Log.Serve(from, request);
         if (Role == Role.Leader)
-            _unreachable.Add(from);
+            _unreachablePeers.Add(from);
     }
 
     // A sole voter campaigns immediately. The election timeout only gives a current leader time to make contact, and there can be no such leader.
-    private void CampaignIfSoleVoter(RaftStatus start)
+    private void CampaignIfSoleVoter(RaftStatus initialStatus)
     {
-        if (start.Configuration.Voters is not [var voter] || start.Configuration.IsJoint || voter != start.Self)
+        if (initialStatus.Configuration.Voters is not [var voter] || initialStatus.Configuration.IsJoint || voter != initialStatus.Self)
             return;
         for (int ticks = 0; _core.Role == Role.Follower && ticks < CampaignTicksMax; ticks++)
             _core.Tick();

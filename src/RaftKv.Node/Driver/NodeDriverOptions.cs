@@ -55,7 +55,7 @@ public sealed class NodeDriverOptions
     /// <summary>
     /// Returns whether a member's address accepts connections, but the member has not yet reported whether it has the group's data.
     /// </summary>
-    internal Func<NodeId, bool>? IsResponseDue { get; init; }
+    internal Func<NodeId, bool>? IsAwaitingResponse { get; init; }
 
     /// <summary>Whether the member may start a <see cref="StartupElection"/>. The core must use pre-vote.</summary>
     internal bool CampaignsAtStartup { get; init; }
@@ -134,8 +134,8 @@ public sealed class NodeDriverOptions
     /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
     internal Func<LogIndex>? ErasedThrough { get; init; }
 
-    /// <inheritdoc cref="IStoreMachine.RecordRemoval"/>
-    internal Func<NodeId, string?, int, byte[]?>? RecordRemoval { get; init; }
+    /// <inheritdoc cref="IStoreStateMachine.CreateMemberRemovalCommand"/>
+    internal Func<NodeId, string?, int, byte[]?>? CreateMemberRemovalCommand { get; init; }
 
     /// <summary>Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLow"/> are then kept for other members.</summary>
     internal Func<bool>? IsLowOnSpace { get; init; }
@@ -143,12 +143,12 @@ public sealed class NodeDriverOptions
     /// <summary>How much log is kept for other members while <see cref="IsLowOnSpace"/>, in bytes.</summary>
     internal long LogBytesKeptWhenLow { get; init; } = long.MaxValue;
 
-    /// <inheritdoc cref="IStoreMachine.Damage"/>
-    internal Func<Storage.StorageCorruptException?>? StateDamage { get; init; }
+    /// <inheritdoc cref="IStoreStateMachine.Damage"/>
+    internal Func<Storage.StorageCorruptException?>? GetStateDamage { get; init; }
 
-    /// <summary>Whether <see cref="StateDamage"/> has failed a batch, so that nothing is applied until the state is replaced.</summary>
+    /// <summary>Whether <see cref="GetStateDamage"/> has failed a batch, so that nothing is applied until the state is replaced.</summary>
     internal Func<bool>? IsApplyHalted { get; init; }
 
     /// <summary>Appends the known outages to the error of a request that found no leader.</summary>
-    internal string WithOutages(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
+    internal string AppendOutages(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
 }

@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>Passes the core's events to the parts of the driver.</summary>
-internal sealed class RaftEventDispatcher(DriverContext context, DriverParts parts, StopCoordinator stopping)
+internal sealed class RaftEventDispatcher(DriverContext context, DriverComponents parts, StopCoordinator stopCoordinator)
 {
     public void Dispatch(RaftEvent raftEvent)
     {
@@ -12,18 +12,18 @@ internal sealed class RaftEventDispatcher(DriverContext context, DriverParts par
         {
             case LeaderChanged changed:
                 context.State.Leader = changed.Leader;
-                parts.Requests.HandOver.LeaderChanged(changed.Leader);
-                parts.Requests.TryAgain();
+                parts.Requests.HandOver.OnLeaderChanged(changed.Leader);
+                parts.Requests.ScheduleRetry();
                 break;
             case ConfigurationChanged changed:
-                parts.Membership.Changed(changed);
-                parts.Transfer.SetConfiguration(changed.Configuration);
-                parts.Attestation.SetConfiguration(changed.Configuration);
+                parts.Membership.OnConfigurationChanged(changed);
+                parts.SnapshotTransfer.SetConfiguration(changed.Configuration);
+                parts.DivergenceDetector.SetConfiguration(changed.Configuration);
                 context.Options.MembersChanged?.Invoke(changed.Configuration);
                 break;
             case TransferAborted:
-                parts.Requests.HandOver.Aborted();
-                parts.Requests.TryAgain();
+                parts.Requests.HandOver.OnAborted();
+                parts.Requests.ScheduleRetry();
                 break;
             case RoleChanged changed:
                 context.State.Role = changed.Current;
@@ -34,10 +34,10 @@ internal sealed class RaftEventDispatcher(DriverContext context, DriverParts par
             case MessageRefused { Status: ReceiveStatus.IndexPastEnd, Kind: MessageKind.Heartbeat }
                 when parts.Membership.IsIncarnationRecorded(context.Options.Incarnation):
                 context.Log.Doubt();
-                stopping.Stop(StopReasons.OlderCopy(context.Options.Self));
+                stopCoordinator.Stop(StopReasons.LostAcknowledgedEntries(context.Options.Self));
                 break;
             case CoreFaulted faulted:
-                stopping.Stop(new RaftKvException(
+                stopCoordinator.Stop(new RaftKvException(
                     "The Raft core stopped, because this member's state contradicts a message that it received. A data directory was probably "
                     + $"copied, rolled back, or given to a member of another cluster: {faulted.Reason}", WriteOutcome.NotApplied)
                 {

@@ -8,32 +8,33 @@ namespace RaftKv.Node.Driver;
 /// Decides when to repair a damaged log or rebuild a diverged state, and routes inputs to the <see cref="RepairTask"/> while it runs. The member does
 /// nothing else meanwhile.
 /// </summary>
-internal sealed class RepairCoordinator(DriverContext context, DriverParts parts, StopCoordinator stopping)
+internal sealed class RepairCoordinator(DriverContext context, DriverComponents parts, StopCoordinator stopCoordinator)
 {
-    private readonly Attestation _attestation = parts.Attestation;
+    private readonly StateDivergenceDetector _divergenceDetector = parts.DivergenceDetector;
     private bool _hasLoggedDamage;
 
     /// <summary>Whether the log is being repaired.</summary>
-    public bool IsRepairing => parts.Repair is LogRepair { IsFinished: false };
+    public bool IsRepairing => parts.Repair is LogRepairTask { IsFinished: false };
 
     /// <summary>Whether the state is untrusted and must be rebuilt. A damaged log is repaired first.</summary>
     public bool IsRebuilding =>
-        parts.Repair is StateRebuild { IsFinished: false } || _attestation.IsDistrusted || (context.Options.IsDistrusted && IsRepairing);
+        parts.Repair is StateRebuildTask { IsFinished: false } || _divergenceDetector.IsStateUntrusted
+            || (context.Options.IsDistrusted && IsRepairing);
 
     /// <summary>Whether the repair or rebuild has finished.</summary>
     public bool IsFinished => parts.Repair is { IsFinished: true };
 
     /// <summary>Starts a repair or rebuild if the member needs one at startup. Returns whether it does.</summary>
-    public bool Begin(Configuration start)
+    public bool StartIfNeeded(Configuration initialConfiguration)
     {
         if (!context.Options.Damage.IsNone)
         {
-            parts.Repair = new LogRepair(context, start);
+            parts.Repair = new LogRepairTask(context, initialConfiguration);
             context.Observer.LogDamaged(context.Options.Damage);
         }
         else if (context.Options.IsDistrusted)
         {
-            parts.Repair = Rebuild();
+            parts.Repair = CreateRebuildTask();
         }
         return parts.Repair is not null;
     }
@@ -45,40 +46,40 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
         {
             case MessagesInput arrived:
                 foreach (Message message in arrived.Messages)
-                    repair.Receive(message);
+                    repair.ObserveRaftMessage(message);
                 break;
             case TickInput:
                 repair.Tick();
                 break;
             case RepairHeardInput received:
-                repair.OnNotice(received.From, received.Notice);
+                repair.OnPeerMessage(received.From, received.Notice);
                 break;
             case MembersHeardInput received:
-                repair.OnNotice(received.From, received.Notice);
+                repair.OnPeerMessage(received.From, received.Notice);
                 break;
             case StopInput:
-                stopping.Stop(StopReasons.Stopped());
+                stopCoordinator.Stop(StopReasons.Stopped());
                 break;
-            case StateFetchedInput fetched when stopping.StopIfUnsupported(fetched.Description.Configuration):
+            case StateFetchedInput fetched when stopCoordinator.StopIfUnsupported(fetched.Description.Configuration):
                 break;
             default:
                 if (!repair.Handle(input))
-                    stopping.Refuse(input, repair.RequestError);
+                    stopCoordinator.Refuse(input, repair.RequestError);
                 break;
         }
-        if (repair.Refusal is { } refusal)
-            stopping.Stop(refusal);
+        if (repair.StopReason is { } stopReason)
+            stopCoordinator.Stop(stopReason);
     }
 
     /// <summary>Handles a local or remote digest. The member stops serving requests if its state has diverged.</summary>
     public void HandleAttestation(NodeInput input)
     {
-        bool wasTrusted = !_attestation.IsDistrusted;
-        if (input is AttestedInput local)
-            _attestation.OnLocalDigest(local);
+        bool wasTrusted = !_divergenceDetector.IsStateUntrusted;
+        if (input is AttestedInput localDigest)
+            _divergenceDetector.OnLocalDigest(localDigest);
         else if (input is AttestationHeardInput received)
-            _attestation.OnNotice(received.From, received.Notice);
-        if (wasTrusted && _attestation.IsDistrusted)
+            _divergenceDetector.OnPeerDigest(received.From, received.Notice);
+        if (wasTrusted && _divergenceDetector.IsStateUntrusted)
             StopServing();
     }
 
@@ -88,7 +89,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
     /// </summary>
     public void CheckForDamage()
     {
-        if (_attestation.IsDistrusted || context.Options.StateDamage?.Invoke() is not { } damage)
+        if (_divergenceDetector.IsStateUntrusted || context.Options.GetStateDamage?.Invoke() is not { } damage)
             return;
         bool canRebuild = CanRebuild(parts.Membership.Configuration, context.Options.Self);
         if (canRebuild || !_hasLoggedDamage)
@@ -96,13 +97,13 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
         _hasLoggedDamage = true;
         if (canRebuild)
         {
-            _attestation.Damage = damage;
+            _divergenceDetector.Damage = damage;
             StopServing();
         }
         else if (context.Options.IsApplyHalted?.Invoke() == true)
         {
             // Stop: applying has halted, and the last other voter has left since the batch failed, so no rebuild is possible.
-            stopping.Stop(StopReasons.From(damage));
+            stopCoordinator.Stop(StopReasons.From(damage));
         }
     }
 
@@ -111,21 +112,22 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
         members.Members().Any(member => member != self && members.IsVoter(member) && !members.IsWitness(member));
 
     /// <summary>Begins to rebuild an untrusted state, unless this member is the leader.</summary>
-    public void IsolateIfDistrusted()
+    public void RebuildIfUntrusted()
     {
-        if (!_attestation.IsDistrusted || stopping.Reason is not null || context.State.Role == Role.Leader)
+        if (!_divergenceDetector.IsStateUntrusted || stopCoordinator.Reason is not null || context.State.Role == Role.Leader)
             return;
-        if (_attestation.Rebuilds >= Persistence.NodeState.RebuildsMax)
+        if (_divergenceDetector.RebuildCount >= Persistence.PersistedGroupState.RebuildsMax)
         {
             context.Log.Distrust();
-            (NodeId self, int rebuilds) = (context.Options.Self, _attestation.Rebuilds);
-            stopping.Stop(_attestation.Diverged is { } slice
-                ? StopReasons.DivergesAgain(self, slice.Position, Attestation.Describe(slice), isUnreadable: slice.Damage is not null, rebuilds)
-                : StopReasons.DamagedAgain(self, _attestation.Damage!, rebuilds));
+            (NodeId self, int rebuilds) = (context.Options.Self, _divergenceDetector.RebuildCount);
+            stopCoordinator.Stop(_divergenceDetector.DivergedSlice is { } slice
+                ? StopReasons.DivergesAgain(
+                    self, slice.Position, StateDivergenceDetector.DescribeSlice(slice), isUnreadable: slice.Damage is not null, rebuilds)
+                : StopReasons.DamagedAgain(self, _divergenceDetector.Damage!, rebuilds));
             return;
         }
-        stopping.FailRequests(StopReasons.Rebuilding());
-        StateRebuild rebuild = Rebuild();
+        stopCoordinator.FailRequests(StopReasons.Rebuilding());
+        StateRebuildTask rebuild = CreateRebuildTask();
         parts.Repair = rebuild;
         rebuild.Begin();
     }
@@ -133,10 +135,10 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
     // Fails the pending requests, which would otherwise use the untrusted state. A leader continues until another member takes over.
     private void StopServing()
     {
-        parts.Requests.Proposals.Stop(StopReasons.Rebuilding());
-        parts.Requests.Reads.Stop(StopReasons.Rebuilding());
-        parts.Requests.HandOver.Attempt(context.Core);
+        parts.Requests.Proposals.FailAll(StopReasons.Rebuilding());
+        parts.Requests.Reads.FailAll(StopReasons.Rebuilding());
+        parts.Requests.HandOver.AttemptTransfer(context.Core);
     }
 
-    private StateRebuild Rebuild() => new(context, parts.Membership, parts.Transfer.LastFetch);
+    private StateRebuildTask CreateRebuildTask() => new(context, parts.Membership, parts.SnapshotTransfer.LastFetchId);
 }

@@ -4,11 +4,11 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>Stops a member, either immediately or gracefully, and rejects later inputs with the reason.</summary>
-internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
+internal sealed class StopCoordinator(DriverContext context, DriverComponents parts)
 {
-    private readonly OpenRequests _requests = parts.Requests;
+    private readonly PendingNodeRequests _requests = parts.Requests;
     private readonly DriverState _state = context.State;
-    private readonly Queue<DrainedInput> _closing = new();
+    private readonly Queue<DrainCompletedInput> _closeWaiters = new();
     private long? _deadlineTick;
     private long? _drainingSince;
     private long _graceEndsAt;
@@ -17,7 +17,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     public RaftKvException? Reason { get; private set; }
 
     /// <summary>Whether a stop was requested.</summary>
-    public bool IsRequested => _deadlineTick is not null;
+    public bool IsStopRequested => _deadlineTick is not null;
 
     /// <summary>Whether the application has begun to shut down.</summary>
     public bool IsDraining => _drainingSince is not null;
@@ -28,9 +28,9 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     /// </summary>
     public bool IsHandedOver => _drainingSince is { } since && (_state.Tick >= _graceEndsAt || parts.Repair is not null
         || (!parts.Autopilot.IsNeededForQuorum
-            && (parts.Autopilot.IsHandOverDone || _requests.CatchUp.IsCutOff || _state.Tick - since >= context.Options.StopTicks)));
+            && (parts.Autopilot.IsHandOverDone || _requests.CatchUp.IsIsolated || _state.Tick - since >= context.Options.StopTicks)));
 
-    /// <inheritdoc cref="DrainInput"/>
+    /// <inheritdoc cref="DrainStartedInput"/>
     public void Drain(long graceTicks)
     {
         if (IsDraining)
@@ -41,10 +41,10 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
             parts.Autopilot.OnDraining();
     }
 
-    /// <inheritdoc cref="DrainedInput"/>
-    public void Drained(DrainedInput drained)
+    /// <inheritdoc cref="DrainCompletedInput"/>
+    public void OnDrained(DrainCompletedInput drained)
     {
-        _closing.Enqueue(drained);
+        _closeWaiters.Enqueue(drained);
         parts.Shutdown.Close();
     }
 
@@ -53,8 +53,8 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     {
         if (parts.Repair is null)
             parts.Shutdown.Advance();
-        while ((parts.Repair is not null || parts.Shutdown.MayClose) && _closing.TryDequeue(out DrainedInput? drained))
-            drained.Succeed();
+        while ((parts.Repair is not null || parts.Shutdown.MayClose) && _closeWaiters.TryDequeue(out DrainCompletedInput? drained))
+            drained.AllowClose();
     }
 
     /// <summary>Requests a stop once nothing is in flight, or after a timeout.</summary>
@@ -88,9 +88,9 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     /// <summary>Fails all pending requests and abandons any snapshot fetch.</summary>
     public void FailRequests(RaftKvException reason)
     {
-        _requests.Stop(reason);
+        _requests.FailAll(reason);
         parts.Membership.Stop(reason);
-        parts.Transfer.Stop();
+        parts.SnapshotTransfer.Stop();
     }
 
     /// <summary>
@@ -107,16 +107,16 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
         _requests.Proposals.RefuseUnsent(refusal);
         _requests.Reads.RefuseUnsent(refusal);
         AdvanceShutdown();
-        if (parts.Shutdown.MustStay)
+        if (parts.Shutdown.MustKeepRunning)
         {
             _deadlineTick = _state.Tick + context.Options.StopTicks;
             return;
         }
-        bool isReleased = parts.Autopilot.IsReleased || _requests.CatchUp.IsCutOff || !parts.Membership.Configuration.IsMember(context.Options.Self);
+        bool isReleased = parts.Autopilot.MayExit || _requests.CatchUp.IsIsolated || !parts.Membership.Configuration.IsMember(context.Options.Self);
         bool isNeededForQuorum = parts.Autopilot.IsNeededForQuorum && !parts.Shutdown.AreAllStopping;
-        bool isReady = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !isNeededForQuorum
-            && (parts.Shutdown.IsComplete || (isReleased && _requests.HandOver.IsDone(context.Core)));
-        if (isReady || (_state.Tick >= _deadlineTick && (!isNeededForQuorum || _state.Tick >= _graceEndsAt)))
+        bool canStop = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !isNeededForQuorum
+            && (parts.Shutdown.IsComplete || (isReleased && _requests.HandOver.TryFinishForStop(context.Core)));
+        if (canStop || (_state.Tick >= _deadlineTick && (!isNeededForQuorum || _state.Tick >= _graceEndsAt)))
             Stop(StopReasons.Stopped());
         else
             _requests.MustResubmit |= context.Core.HasReady;

@@ -19,7 +19,7 @@ internal static class StopReasons
     /// The error for a member that has lost acknowledged entries. A leader never sends a commit index beyond what a member has acknowledged, so a log
     /// that lacks that index proves the loss. A wiped disk would have a new incarnation instead.
     /// </summary>
-    public static RaftKvException OlderCopy(NodeId node) => new(
+    public static RaftKvException LostAcknowledgedEntries(NodeId node) => new(
         $"The disk of member {node} holds less data than the member acknowledged: it was replaced by an older copy, or it lost writes that it had "
         + "flushed. Restart the member. It will not vote until the group readmits it.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
@@ -38,12 +38,12 @@ internal static class StopReasons
     }
 
     /// <summary>No other member has the missing entries, or too many members were damaged at once.</summary>
-    public static RaftKvException Irreparable(string lost) => new(
+    public static RaftKvException IrreparableLog(string lost) => new(
         $"The log is damaged and lacks {lost}. No other member can repair it, or too few members are intact. Nothing was deleted. "
         + "Put back an intact copy of the file, start the intact members, or restore the cluster from a backup.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
-    public static RaftKvException Witness() => new(WitnessRefusal.Message, WriteOutcome.NotApplied) { Error = RaftKvError.Witness };
+    public static RaftKvException RejectedByWitness() => new(WitnessErrorText.Message, WriteOutcome.NotApplied) { Error = RaftKvError.Witness };
 
     public static RaftKvException Repairing() => new(
         "The member's log is damaged and is being repaired from the other members. Send requests to another member meanwhile.",

@@ -19,29 +19,30 @@ internal sealed class MemoryBudget
     /// <param name="payloadBytesMax">The longest payload.</param>
     public MemoryBudget(long bytesMax, int payloadBytesMax)
     {
-        long part = bytesMax / PartCount;
-        Requests = new MemoryShare(4 * part);
-        PeersBytesMax = 3 * part;
-        Received = new MemoryShare(2 * part);
-        Reads = new MemoryShare(2 * part);
-        Entries = new EntryMemory(heldBytesMax: 3 * part, unwrittenBytesMax: 2 * part, MemoryMinimum.PieceBytes(payloadBytesMax));
+        long partBytes = bytesMax / PartCount;
+        Requests = new MemoryQuota(4 * partBytes);
+        SendQueuesBytesMax = 3 * partBytes;
+        ReceivedMessages = new MemoryQuota(2 * partBytes);
+        LogReads = new MemoryQuota(2 * partBytes);
+        Entries = new EntryMemoryLimiter(
+            cachedBytesMax: 3 * partBytes, unwrittenBytesMax: 2 * partBytes, MinimumMemoryCalculator.BatchBytesMax(payloadBytesMax));
     }
 
     /// <summary>Pending requests: proposals with their commands, and reads.</summary>
-    public MemoryShare Requests { get; }
+    public MemoryQuota Requests { get; }
 
     /// <summary>The limit for the peers' send queues.</summary>
-    public long PeersBytesMax { get; }
+    public long SendQueuesBytesMax { get; }
 
     /// <summary>Messages that were received and not yet handled.</summary>
-    public MemoryShare Received { get; }
+    public MemoryQuota ReceivedMessages { get; }
 
     /// <summary>Entries that are being read from the log.</summary>
-    public MemoryShare Reads { get; }
+    public MemoryQuota LogReads { get; }
 
     /// <summary>Entries that the groups' cores hold.</summary>
-    public EntryMemory Entries { get; }
+    public EntryMemoryLimiter Entries { get; }
 
     /// <summary>Returns the smallest budget in which every share can hold the largest payload.</summary>
-    public static long MinimumBytes(int payloadBytesMax, int peers) => MemoryMinimum.Bytes(payloadBytesMax, peers);
+    public static long MinimumBytes(int payloadBytesMax, int peers) => MinimumMemoryCalculator.RequiredBytes(payloadBytesMax, peers);
 }

@@ -9,7 +9,7 @@ namespace RaftKv.Node;
 public readonly struct Command(LogPosition position, ReadOnlyMemory<byte> payload, int format = 1)
 {
     /// <summary>The longest payload that a cluster can be set up for (<see cref="RaftNodeOptions.PayloadBytesMax"/>).</summary>
-    internal const int PayloadBytesLimit = 64 * 1024 * 1024;
+    internal const int ConfigurablePayloadBytesMax = 64 * 1024 * 1024;
 
     /// <summary>The command's term and index in the log.</summary>
     public LogPosition Position { get; } = position;

@@ -9,13 +9,13 @@ namespace RaftKv.Node;
 internal interface ILogEraser
 {
     /// <summary>Describes old data that this log cannot erase, or null.</summary>
-    string? UnerasableData { get; }
+    string? UnerasableDataDescription { get; }
 
     /// <summary>Whether the log has finished an erasure, even before a restart.</summary>
-    Task<bool> HasErasedAsync(long erasure);
+    Task<bool> HasErasedAsync(long erasureId);
 
     /// <summary>Separates the entries written so far from all later ones.</summary>
-    Task BeginAsync(long erasure);
+    Task BeginAsync(long erasureId);
 
     /// <summary>Writes a checkpoint, and stops keeping entries for lagging members. Those members then need a snapshot.</summary>
     /// <param name="through">An applied command that was proposed after <see cref="BeginAsync"/>, and so follows all entries to erase.</param>
@@ -23,5 +23,5 @@ internal interface ILogEraser
 
     /// <summary>Deletes the old bytes, and the damaged log files that were set aside.</summary>
     /// <returns>The paths of those damaged files, or null if the entries are still needed.</returns>
-    Task<IReadOnlyList<string>?> TryFinishAsync(long erasure);
+    Task<IReadOnlyList<string>?> TryFinishAsync(long erasureId);
 }

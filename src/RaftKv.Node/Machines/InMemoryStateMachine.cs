@@ -22,7 +22,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
     private readonly Lock _lock = new();
     private CheckpointFiles? _files;
     private long _bytesSinceCheckpoint;
-    private bool _isIncomplete;
+    private bool _isStateIncomplete;
 
     /// <summary>How much the log grows between two checkpoints. If the last checkpoint is larger than this, its size is used instead.</summary>
     /// <value>Bytes; default 32 MiB; at least 1. Too small: commands often wait for <see cref="Save"/>. Too large: a restart replays more.</value>
@@ -45,9 +45,9 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
     /// </summary>
     protected int Format { get; private set; } = 1;
 
-    LogPosition IStateMachine.Durable => Files.Durable;
+    LogPosition IStateMachine.Durable => Files.DurablePosition;
 
-    bool IStateMachine.CheckpointDue => _bytesSinceCheckpoint >= Math.Max(CheckpointBytes, Files.Bytes);
+    bool IStateMachine.CheckpointDue => _bytesSinceCheckpoint >= Math.Max(CheckpointBytes, Files.SizeBytes);
 
     bool IStateMachine.KeepsCommands => false;
 
@@ -64,7 +64,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
         ArgumentNullException.ThrowIfNull(query);
         lock (_lock)
         {
-            return _isIncomplete
+            return _isStateIncomplete
                 ? throw new InvalidOperationException(
                     $"The state of {GetType().Name} is incomplete, because Apply or Load threw. RaftNode.Stopped has the error.")
                 : query();
@@ -86,14 +86,14 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
         }
         catch
         {
-            _isIncomplete = true;
+            _isStateIncomplete = true;
             throw;
         }
     }
 
     void IStateMachine.Checkpoint()
     {
-        if (Applied != Files.Durable)
+        if (Applied != Files.DurablePosition)
             WriteCheckpoint();
     }
 
@@ -110,9 +110,9 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
     /// <exception cref="Storage.StorageCorruptException">The checkpoint is damaged. The state is unchanged, and the call may be repeated.</exception>
     internal void Open(IStorageDirectory directory)
     {
-        if (_files is not null || _isIncomplete)
+        if (_files is not null || _isStateIncomplete)
             throw new InvalidOperationException($"This {GetType().Name} was already started. Create a new instance for each start.");
-        _files = new CheckpointFiles(directory, Replace);
+        _files = new CheckpointFiles(directory, LoadCheckpoint);
     }
 
     /// <summary>Closes the directory. The state can still be read.</summary>
@@ -137,7 +137,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
         _bytesSinceCheckpoint = 0;
     }
 
-    private void Replace(CheckpointReader checkpoint)
+    private void LoadCheckpoint(CheckpointReader checkpoint)
     {
         using Lock.Scope scope = _lock.EnterScope();
         try
@@ -148,7 +148,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
         }
         catch
         {
-            _isIncomplete = true;
+            _isStateIncomplete = true;
             throw;
         }
     }

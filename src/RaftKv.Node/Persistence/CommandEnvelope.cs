@@ -9,7 +9,8 @@ namespace RaftKv.Node.Persistence;
 /// </summary>
 /// <remarks>
 /// <code>version: 1 byte (1), origin: 8 bytes, session: 8 bytes, request id: 8 bytes, the command. Little-endian.</code>
-/// The library's own entries have another version, and are written only once format <see cref="LibraryFormat.Attestations"/> is active:
+/// The library's own entries have another version, and are written only once format <see cref="LibraryFormatVersions.FirstWithAttestations"/> is
+/// active:
 /// <code>version: 1 byte (2), the start of the slice that every member hashes as of this entry.</code>
 /// </remarks>
 internal static class CommandEnvelope
@@ -20,7 +21,7 @@ internal static class CommandEnvelope
     private const byte AttestationVersion = 2;
 
     /// <summary>Copies a command into a buffer after space for the header, and returns the used part of the buffer.</summary>
-    public static Memory<byte> Copy(ReadOnlySpan<byte> payload, byte[] memory)
+    public static Memory<byte> CopyPayload(ReadOnlySpan<byte> payload, byte[] memory)
     {
         payload.CopyTo(memory.AsSpan(HeaderBytes));
         return memory.AsMemory(0, HeaderBytes + payload.Length);
@@ -47,13 +48,13 @@ internal static class CommandEnvelope
     }
 
     /// <summary>Creates the payload of an attestation entry, which specifies a slice of the state.</summary>
-    public static byte[] Attestation(ReadOnlySpan<byte> from) => [AttestationVersion, .. from];
+    public static byte[] EncodeAttestation(ReadOnlySpan<byte> sliceStart) => [AttestationVersion, .. sliceStart];
 
     /// <summary>Reads the payload of an attestation entry. Returns false for any other payload.</summary>
-    public static bool TryReadAttestation(ReadOnlyMemory<byte> payload, out ReadOnlyMemory<byte> from)
+    public static bool TryReadAttestation(ReadOnlyMemory<byte> payload, out ReadOnlyMemory<byte> sliceStart)
     {
         bool isAttestation = payload.Length is >= 1 and <= SliceDigest.NextBytesMax + 1 && payload.Span[0] == AttestationVersion;
-        from = isAttestation ? payload[1..] : default;
+        sliceStart = isAttestation ? payload[1..] : default;
         return isAttestation;
     }
 }

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Persistence;
 public sealed class EntryRepair
 {
     // The size limit of one repair response.
-    private const long BytesMax = 1024 * 1024;
+    private const long ResponseBytesMax = 1024 * 1024;
 
     private readonly RaftGroupLog _group;
     private readonly StateReplacement _replacement;
@@ -35,7 +35,7 @@ public sealed class EntryRepair
         _replacement.ResolveUntrustedState(machine);
         if (Damage.IsNone)
             return Damage;
-        Configuration configuration = _group.NewestReadable(_group.LastConfiguration);
+        Configuration configuration = _group.LatestReadableConfiguration(_group.LastConfigurationIndex);
         bool isSoleMember = configuration.Members() is [var only] && only == self;
         bool canRepair = _group.Log.CanRepair;
         if ((isSoleMember || !canRepair) && TryRelease(machine))
@@ -44,7 +44,7 @@ public sealed class EntryRepair
         // A log that does not support repair is discarded, like one that lost its tail.
         if (canPeersRepair && !canRepair && !Damage.IsDoubtful)
             Doubt();
-        return Damage.IsNone || canPeersRepair ? Damage : throw StopReasons.Irreparable(Damage.Places);
+        return Damage.IsNone || canPeersRepair ? Damage : throw StopReasons.IrreparableLog(Damage.Places);
     }
 
     /// <summary>Whether the group still has a quorum without the given members.</summary>
@@ -74,7 +74,7 @@ public sealed class EntryRepair
         {
             HardState = new HardState(term, NodeId.None, start.Index),
             Base = start,
-            Configuration = NewestWithIdentityAt(LogIndex.Max(_group.State.HardState.Commit, start.Index)),
+            Configuration = LatestConfigurationWithCommittedIdentity(LogIndex.Max(_group.State.HardState.Commit, start.Index)),
             Last = start.Index,
             Applied = start.Index,
         };
@@ -82,10 +82,10 @@ public sealed class EntryRepair
 
     // Returns the newest configuration, but with the committed identity, because the core treats the result as committed. An identity that only a
     // deposed leader appended would make the other members mistake this one for a member of another cluster.
-    private Configuration NewestWithIdentityAt(LogIndex committed)
+    private Configuration LatestConfigurationWithCommittedIdentity(LogIndex committed)
     {
-        Configuration newest = _group.NewestReadable(_group.LastConfiguration);
-        Configuration known = _group.NewestReadable(committed);
+        Configuration newest = _group.LatestReadableConfiguration(_group.LastConfigurationIndex);
+        Configuration known = _group.LatestReadableConfiguration(committed);
         return newest.Identity == known.Identity ? newest : new Configuration(
             newest.Voters, newest.VotersOutgoing, newest.Learners, newest.LearnersNext, newest.AutoLeave, newest.Joining, newest.Witnesses,
             newest.Incarnations, newest.Addresses, newest.Format)
@@ -110,7 +110,7 @@ public sealed class EntryRepair
     public bool TryRelease(LogPosition machineDurable)
     {
         long through = machineDurable.Index.Value;
-        if (Damage.IsDoubtful || Damage.Holes.Any(hole => hole.Last.Value > through) || through > _group.Log.LastIndex(_group.Number))
+        if (Damage.IsDoubtful || Damage.Holes.Any(hole => hole.Last.Value > through) || through > _group.Log.LastIndex(_group.WalGroupId))
             return false;
         try
         {
@@ -131,20 +131,20 @@ public sealed class EntryRepair
     {
         ArgumentNullException.ThrowIfNull(ask);
         (long first, long last, long anchor) = (ask.Hole.First.Value, ask.Hole.Last.Value, ask.Hole.Anchor.Index.Value);
-        (WriteAheadLog log, long number) = (_group.Log, _group.Number);
+        (WriteAheadLog log, long walGroupId) = (_group.Log, _group.WalGroupId);
         List<WalEntry> stored = [];
-        bool hasEntries = first > _group.State.Base.Index.Value && first >= log.FirstIndex(number) && anchor <= log.LastIndex(number)
-            && log.Tag(number, anchor) == ask.Hole.Anchor.Term.Value;
+        bool hasEntries = first > _group.State.Base.Index.Value && first >= log.FirstIndex(walGroupId) && anchor <= log.LastIndex(walGroupId)
+            && log.Tag(walGroupId, anchor) == ask.Hole.Anchor.Term.Value;
         try
         {
             if (hasEntries)
-                log.Read(number, first, last, BytesMax, stored);
+                log.Read(walGroupId, first, last, ResponseBytesMax, stored);
         }
         catch (Storage.StorageCorruptException)
         {
             // This log is damaged too, but the entries read before the damage are valid.
         }
-        return new RepairAnswer(ask.Group, ask.Hole, StoredEntries.Of(stored));
+        return new RepairAnswer(ask.Group, ask.Hole, WalEntryConverter.ToRaftEntries(stored));
     }
 
     /// <summary>Writes missing entries back into the log.</summary>
@@ -154,7 +154,7 @@ public sealed class EntryRepair
     {
         _batch.Clear();
         foreach (Entry entry in entries)
-            _batch.AddRepair(_group.Number, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
+            _batch.AddRepair(_group.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
         _group.Log.Append(_batch);
         _group.RefreshDamage();
     }
@@ -162,7 +162,7 @@ public sealed class EntryRepair
     /// <summary>Records that the log has lost entries, so that the member must be readmitted.</summary>
     public void Doubt()
     {
-        _group.Write(_group.State with { IsDoubtful = true });
+        _group.Write(_group.State with { MayHaveLostData = true });
         _group.RefreshDamage();
     }
 
@@ -184,13 +184,13 @@ public sealed class EntryRepair
         // information, later entries would be misread, so the state must first be replaced by a snapshot.
         LogFormat? format = _group.FormatAt(machineApplied);
         Configuration noMembers = format is { } known ? new Configuration([], format: known) : Configuration.Empty;
-        NodeState newState = new(new HardState(term, vote, machineApplied.Index), machineApplied, noMembers)
+        PersistedGroupState newState = new(new HardState(term, vote, machineApplied.Index), machineApplied, noMembers)
         {
             Epoch = epoch,
-            IsDistrusted = _group.State.IsDistrusted || format is null,
-            Rebuilds = _group.State.Rebuilds,
+            NeedsStateRebuild = _group.State.NeedsStateRebuild || format is null,
+            RebuildCount = _group.State.RebuildCount,
         };
-        _group.MoveTo(GroupNumbers.FindUnused(_group.Log), newState);
+        _group.MoveTo(WalGroupIdMapper.FindUnused(_group.Log), newState);
         return copies;
     }
 }

@@ -29,7 +29,7 @@ public sealed class EntryStore
         _group = new RaftGroupLog(log, group, founding);
         Replacement = new StateReplacement(_group);
         Repair = new EntryRepair(_group, Replacement);
-        NewClusterLog = new NewClusterLog(_group);
+        NewClusterWriter = new NewClusterLogWriter(_group);
     }
 
     /// <summary>Whether nothing has ever been stored for the group.</summary>
@@ -42,10 +42,10 @@ public sealed class EntryStore
     public StateReplacement Replacement { get; }
 
     /// <summary>The group's members, or null if none are recorded or the log is damaged.</summary>
-    internal LoggedMembers? LoggedMembers => IsFresh || !Repair.Damage.IsNone ? null : _group.LoggedMembers();
+    internal PersistedMembership? LoggedMembers => IsFresh || !Repair.Damage.IsNone ? null : _group.ReadMembership();
 
     /// <summary>Starts the group in a new cluster, or moves it to another one.</summary>
-    internal NewClusterLog NewClusterLog { get; }
+    internal NewClusterLogWriter NewClusterWriter { get; }
 
     /// <summary>
     /// Returns the incarnation that the group's messages carry. It differs from the process's incarnation if the group's log has been lost since that
@@ -65,7 +65,7 @@ public sealed class EntryStore
     public LogPosition Base => _group.State.Base;
 
     /// <summary>The last durable entry.</summary>
-    internal LogIndex LastIndex => new(_group.Log.LastIndex(_group.Number));
+    internal LogIndex LastIndex => new(_group.Log.LastIndex(_group.WalGroupId));
 
     /// <summary>Returns the state that the core starts from. First completes or abandons any installation that a crash interrupted.</summary>
     /// <param name="self">This member's ID.</param>
@@ -76,30 +76,33 @@ public sealed class EntryStore
     public RaftRestore Restore(NodeId self, LogPosition machineApplied)
     {
         Replacement.ResolvePendingInstall(machineApplied);
-        (WriteAheadLog log, long number) = (_group.Log, _group.Number);
+        (WriteAheadLog log, long walGroupId) = (_group.Log, _group.WalGroupId);
         LogPosition start = _group.State.Base;
         // Finish releasing the log's prefix, in case a crash interrupted that.
-        if (log.FirstIndex(number) <= start.Index.Value)
-            log.Release(number, start.Index.Value);
-        LogIndex last = LogIndex.Max(start.Index, new LogIndex(log.LastIndex(number)));
+        if (log.FirstIndex(walGroupId) <= start.Index.Value)
+            log.Release(walGroupId, start.Index.Value);
+        LogIndex last = LogIndex.Max(start.Index, new LogIndex(log.LastIndex(walGroupId)));
         if (machineApplied.Index > last)
-            throw RaftGroupLog.Damaged($"Log entries are missing. The state machine has applied entry {machineApplied}, but the log ends at {last}.");
+        {
+            throw RaftGroupLog.DamagedLogError(
+                $"Log entries are missing. The state machine has applied entry {machineApplied}, but the log ends at {last}.");
+        }
         // A witness has no state, so it needs no entries.
         bool isWitness = _group.State.Configuration.IsWitness(self);
         if (machineApplied.Index < start.Index && !isWitness)
         {
-            throw RaftGroupLog.Damaged(
+            throw RaftGroupLog.DamagedLogError(
                 $"Log entries are missing. The state machine needs the entries after {machineApplied}, but the log begins after {start}.");
         }
-        if (last > start.Index && log.FirstIndex(number) > start.Index.Next.Value)
-            throw RaftGroupLog.Damaged($"The log should begin after {start}, but its first entry is {log.FirstIndex(number)}.");
+        if (last > start.Index && log.FirstIndex(walGroupId) > start.Index.Next.Value)
+            throw RaftGroupLog.DamagedLogError($"The log should begin after {start}, but its first entry is {log.FirstIndex(walGroupId)}.");
         IReadOnlyList<ConfigurationEntry> configurations = _group.ReadConfigurations(last);
         return new RaftRestore
         {
             HardState = _group.State.HardState,
             Base = start,
             Configuration = _group.State.Configuration,
-            TermRuns = TermRuns(start.Index, last),
+            TermRuns = ReadTermStarts(start.Index, last),
             Last = last,
             Applied = LogIndex.Max(start.Index, machineApplied.Index),
             Configurations = configurations,
@@ -129,7 +132,7 @@ public sealed class EntryStore
     {
         ArgumentNullException.ThrowIfNull(readys);
         ArgumentNullException.ThrowIfNull(batch);
-        NodeState state = _group.State;
+        PersistedGroupState state = _group.State;
         foreach (Ready ready in readys)
         {
             if (ready.Persist is not { } persist)
@@ -142,14 +145,14 @@ public sealed class EntryStore
                 Invariant.Check(hardState.Term > stored.Term || stored.VotedFor == NodeId.None || hardState.VotedFor == stored.VotedFor);
                 state = state with { HardState = hardState };
             }
-            Invariant.Check(persist.Entries.IsEmpty || (state.Installing is null && persist.Entries.Span[0].Index > state.Base.Index));
+            Invariant.Check(persist.Entries.IsEmpty || (state.InstallingSnapshot is null && persist.Entries.Span[0].Index > state.Base.Index));
             state = state.AfterAppend(persist.Entries.Span);
             foreach (Entry entry in persist.Entries.Span)
-                batch.AddEntry(_group.Number, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
+                batch.AddEntry(_group.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
         }
         bool isChanged = !ReferenceEquals(state, _group.State);
-        if (isChanged || IsFresh && _group.Log.State(_group.Number).IsEmpty)
-            batch.SetState(_group.Number, state.Encode());
+        if (isChanged || IsFresh && _group.Log.State(_group.WalGroupId).IsEmpty)
+            batch.SetState(_group.WalGroupId, state.Encode());
         _group.State = state;
     }
 
@@ -157,19 +160,19 @@ public sealed class EntryStore
     public ReadOnlyMemory<Entry> Read(LogRange range)
     {
         List<WalEntry> stored = [];
-        long last = Math.Min(range.Last.Value, _group.Log.LastIndex(_group.Number));
-        if (range.First.Value > last || range.First.Value < _group.Log.FirstIndex(_group.Number))
+        long last = Math.Min(range.Last.Value, _group.Log.LastIndex(_group.WalGroupId));
+        if (range.First.Value > last || range.First.Value < _group.Log.FirstIndex(_group.WalGroupId))
             return default;
         try
         {
-            _group.Log.Read(_group.Number, range.First.Value, last, Math.Min(ReadBytesMax, range.BytesMax), stored);
+            _group.Log.Read(_group.WalGroupId, range.First.Value, last, Math.Min(ReadBytesMax, range.BytesMax), stored);
         }
         catch (ArgumentOutOfRangeException)
         {
             // A truncation or release has changed the log since the range was checked. The core requests the remaining entries again.
             return default;
         }
-        return StoredEntries.Of(stored);
+        return WalEntryConverter.ToRaftEntries(stored);
     }
 
     /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
@@ -177,25 +180,25 @@ public sealed class EntryStore
     /// <returns>The position after which the log now begins.</returns>
     public LogPosition Release(LogIndex through)
     {
-        LogPosition start = new(new Term(_group.Log.Tag(_group.Number, through.Value)), through);
+        LogPosition start = new(new Term(_group.Log.Tag(_group.WalGroupId, through.Value)), through);
         _group.Release(through, start);
         return start;
     }
 
-    private List<LogPosition> TermRuns(LogIndex start, LogIndex last)
+    private List<LogPosition> ReadTermStarts(LogIndex start, LogIndex last)
     {
-        List<LogPosition> runs = [];
+        List<LogPosition> termStarts = [];
         if (last == start)
-            return runs;
-        foreach ((long firstIndex, long tag) in _group.Log.TagRuns(_group.Number))
+            return termStarts;
+        foreach ((long firstIndex, long tag) in _group.Log.TagRuns(_group.WalGroupId))
         {
             // The log may still hold released entries, so a run that spans the base is clipped to start after it.
-            LogPosition run = new(new Term(tag), LogIndex.Max(new LogIndex(firstIndex), start.Next));
-            if (runs.Count > 0 && runs[^1].Index == run.Index)
-                runs[^1] = run;
+            LogPosition termStart = new(new Term(tag), LogIndex.Max(new LogIndex(firstIndex), start.Next));
+            if (termStarts.Count > 0 && termStarts[^1].Index == termStart.Index)
+                termStarts[^1] = termStart;
             else
-                runs.Add(run);
+                termStarts.Add(termStart);
         }
-        return runs;
+        return termStarts;
     }
 }

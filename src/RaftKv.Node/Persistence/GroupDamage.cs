@@ -36,9 +36,9 @@ public sealed class GroupDamage
     public string Places { get; }
 
     /// <summary>Determines a group's damage in an open log.</summary>
-    internal static GroupDamage Of(WriteAheadLog log, long group, NodeState state)
+    internal static GroupDamage Of(WriteAheadLog log, long group, PersistedGroupState state)
     {
-        if (log.Recovery.Damage.Count == 0 && !state.IsDoubtful)
+        if (log.Recovery.Damage.Count == 0 && !state.MayHaveLostData)
             return None;
         long first = Math.Max(log.FirstIndex(group), state.Base.Index.Value + 1);
         long last = log.LastIndex(group);
@@ -53,16 +53,16 @@ public sealed class GroupDamage
             else
                 lacksEnd = true;
         }
-        bool isDoubtful = state.IsDoubtful || lacksBeginning || lacksEnd;
+        bool isDoubtful = state.MayHaveLostData || lacksBeginning || lacksEnd;
         if (holes.Count == 0 && !isDoubtful)
             return None;
-        LogIndex configurations = state.ConfigurationEntries.Length == 0 ? state.Base.Index : state.ConfigurationEntries[^1];
-        return new GroupDamage(holes, isDoubtful, configurations, Describe(log, group, missing, isDoubtful));
+        LogIndex lastConfigurationIndex = state.ConfigurationIndexes.Length == 0 ? state.Base.Index : state.ConfigurationIndexes[^1];
+        return new GroupDamage(holes, isDoubtful, lastConfigurationIndex, Describe(log, group, missing, isDoubtful));
     }
 
-    private static LogPosition? AnchorOf(WriteAheadLog log, long group, long lost, long last)
+    private static LogPosition? AnchorOf(WriteAheadLog log, long group, long lastLostIndex, long last)
     {
-        for (long index = lost; index <= Math.Min(lost + 1, last); index++)
+        for (long index = lastLostIndex; index <= Math.Min(lastLostIndex + 1, last); index++)
         {
             if (log.Tag(group, index) is not WriteAheadLog.UnknownTag and var tag)
                 return new LogPosition(new Term(tag), new LogIndex(index));
@@ -112,7 +112,7 @@ public sealed class GroupDamage
     {
         List<string> lost =
             [.. missing.Select(range => range.First == range.Last ? $"entry {range.First}" : $"entries {range.First} to {range.Last}")];
-        if (DamageRecords.IsLost(log) && log.State(group).IsEmpty)
+        if (LogDamageRecorder.WasPreviousLogLost(log) && log.State(group).IsEmpty)
             return $"all entries of group {group} (the log could not be read and was set aside; its files end with .damaged)";
         if (isDoubtful)
             lost.Add("possibly newer entries or the term and vote");

@@ -14,19 +14,19 @@ internal sealed class RaftGroupLog
     public RaftGroupLog(WriteAheadLog log, GroupId group, Configuration initialConfiguration)
     {
         Log = log;
-        Id = Number = group.Value;
-        ReadOnlyMemory<byte> stored = log.State(Number);
+        Id = WalGroupId = group.Value;
+        ReadOnlyMemory<byte> stored = log.State(WalGroupId);
         IsFresh = stored.IsEmpty;
         State = IsFresh
-            ? new NodeState(default, LogPosition.Zero, initialConfiguration)
+            ? new PersistedGroupState(default, LogPosition.Zero, initialConfiguration)
             {
-                Epoch = DamageRecords.FreshEpoch(log),
-                IsDoubtful = DamageRecords.IsLost(log),
+                Epoch = LogDamageRecorder.EpochForNewGroup(log),
+                MayHaveLostData = LogDamageRecorder.WasPreviousLogLost(log),
             }
             : Decode(stored);
-        if (State.MovedTo != 0)
-            FollowRedirect(State.MovedTo);
-        Damage = GroupDamage.Of(log, Number, State);
+        if (State.MovedToWalGroupId != 0)
+            FollowRedirect(State.MovedToWalGroupId);
+        Damage = GroupDamage.Of(log, WalGroupId, State);
     }
 
     public WriteAheadLog Log { get; }
@@ -35,10 +35,10 @@ internal sealed class RaftGroupLog
     public long Id { get; }
 
     /// <summary>The number under which the log stores the group. It equals the group's ID until the group's log is discarded.</summary>
-    public long Number { get; private set; }
+    public long WalGroupId { get; private set; }
 
     /// <summary>The state that is stored or about to be stored.</summary>
-    public NodeState State { get; set; }
+    public PersistedGroupState State { get; set; }
 
     /// <summary>Whether nothing was stored for the group when it was opened.</summary>
     public bool IsFresh { get; }
@@ -46,30 +46,30 @@ internal sealed class RaftGroupLog
     /// <summary>The damage found by the last check.</summary>
     public GroupDamage Damage { get; private set; }
 
-    public void RefreshDamage() => Damage = GroupDamage.Of(Log, Number, State);
+    public void RefreshDamage() => Damage = GroupDamage.Of(Log, WalGroupId, State);
 
-    public void Write(NodeState state)
+    public void Write(PersistedGroupState state)
     {
         _batch.Clear();
-        _batch.SetState(Number, state.Encode());
+        _batch.SetState(WalGroupId, state.Encode());
         Log.Append(_batch);
         State = state;
     }
 
     /// <summary>Restarts the group under a new number, and stores a redirect to it under the group's ID.</summary>
-    public void MoveTo(long number, NodeState state)
+    public void MoveTo(long walGroupId, PersistedGroupState state)
     {
-        long former = Number;
+        long previousWalGroupId = WalGroupId;
         _batch.Clear();
-        _batch.SetState(number, state.Encode());
-        _batch.SetState(Id, new NodeState(default, LogPosition.Zero, Configuration.Empty) { MovedTo = number }.Encode());
+        _batch.SetState(walGroupId, state.Encode());
+        _batch.SetState(Id, new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty) { MovedToWalGroupId = walGroupId }.Encode());
         Log.Append(_batch);
-        Log.Release(former, Log.LastIndex(former));
-        (Number, State, Damage) = (number, state, GroupDamage.None);
+        Log.Release(previousWalGroupId, Log.LastIndex(previousWalGroupId));
+        (WalGroupId, State, Damage) = (walGroupId, state, GroupDamage.None);
     }
 
     /// <summary>The last entry that is known to carry a configuration, or the base.</summary>
-    public LogIndex LastConfiguration => State.ConfigurationEntries.Length == 0 ? State.Base.Index : State.ConfigurationEntries[^1];
+    public LogIndex LastConfigurationIndex => State.ConfigurationIndexes.Length == 0 ? State.Base.Index : State.ConfigurationIndexes[^1];
 
     /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
     public void Release(LogIndex through, LogPosition start)
@@ -78,30 +78,30 @@ internal sealed class RaftGroupLog
         {
             Base = start,
             Configuration = ConfigurationAt(through),
-            ConfigurationEntries = [.. State.ConfigurationEntries.Where(index => index > through)],
+            ConfigurationIndexes = [.. State.ConfigurationIndexes.Where(index => index > through)],
         });
-        Log.Release(Number, through.Value);
+        Log.Release(WalGroupId, through.Value);
     }
 
     /// <summary>Reads every configuration after the base.</summary>
     public List<ConfigurationEntry> ReadConfigurations(LogIndex last)
     {
         List<ConfigurationEntry> configurations = [];
-        foreach (LogIndex index in State.ConfigurationEntries)
+        foreach (LogIndex index in State.ConfigurationIndexes)
         {
             if (index > last)
-                throw Damaged($"Entry {index} should contain a membership configuration, but the log ends at {last}.");
+                throw DamagedLogError($"Entry {index} should contain a membership configuration, but the log ends at {last}.");
             configurations.Add(new ConfigurationEntry(index, ReadConfiguration(index)));
         }
         return configurations;
     }
 
     /// <summary>Returns the newest readable configuration up to an index. In a damaged log, configuration entries may be missing.</summary>
-    public Configuration NewestReadable(LogIndex through)
+    public Configuration LatestReadableConfiguration(LogIndex through)
     {
-        for (int i = State.ConfigurationEntries.Length - 1; i >= 0; i--)
+        for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
-            if (State.ConfigurationEntries[i] <= through && TryConfigurationAt(State.ConfigurationEntries[i]) is { } found)
+            if (State.ConfigurationIndexes[i] <= through && TryConfigurationAt(State.ConfigurationIndexes[i]) is { } found)
                 return found;
         }
         return State.Configuration;
@@ -114,16 +114,16 @@ internal sealed class RaftGroupLog
         LogIndex index = position.Index;
         if (index == LogIndex.Zero)
             return LogFormat.First;
-        if (index < State.Base.Index || index.Value > Math.Max(State.Base.Index.Value, Log.LastIndex(Number)))
+        if (index < State.Base.Index || index.Value > Math.Max(State.Base.Index.Value, Log.LastIndex(WalGroupId)))
             return null;
         // If the latest stored state is lost, the surviving one may predate an entry that raised the format, so scan the entries.
         return Damage.IsDoubtful && index > State.Base.Index ? ReadFormatAt(position) : TryConfigurationAt(index)?.Format;
     }
 
     /// <summary>Returns the members of the last configuration, committed or not, or null if it has none.</summary>
-    public LoggedMembers? LoggedMembers()
+    public PersistedMembership? ReadMembership()
     {
-        Configuration[] configurations = [State.Configuration, .. State.ConfigurationEntries.Select(ReadConfiguration)];
+        Configuration[] configurations = [State.Configuration, .. State.ConfigurationIndexes.Select(ReadConfiguration)];
         Configuration current = configurations[^1];
         if (current.Members() is not [var first, ..] members)
             return null;
@@ -133,20 +133,20 @@ internal sealed class RaftGroupLog
             : hasFullLog && Array.TrueForAll(configurations, configuration => configuration.Members().AsSpan().SequenceEqual(members));
         // A member that has ever had peers has a recorded address, so a sole member without an address has always been alone.
         bool wasAlwaysAlone = members.Length == 1 && current.AddressOf(first) is null;
-        return new LoggedMembers(configurations, areInitialMembers || wasAlwaysAlone);
+        return new PersistedMembership(configurations, areInitialMembers || wasAlwaysAlone);
     }
 
     /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
     public LogIndex? AdmittedAt(NodeId member)
     {
-        for (int i = State.ConfigurationEntries.Length - 1; i >= 0; i--)
+        for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
-            LogIndex index = State.ConfigurationEntries[i];
+            LogIndex index = State.ConfigurationIndexes[i];
             if (index <= State.HardState.Commit && TryConfigurationAt(index)?.IsMember(member) == true)
                 return index;
         }
         // An initial member counts as admitted only once it has received an entry. Before that, it may never have belonged to the group.
-        bool hasEntries = State.Base.Index > LogIndex.Zero || Log.LastIndex(Number) > 0;
+        bool hasEntries = State.Base.Index > LogIndex.Zero || Log.LastIndex(WalGroupId) > 0;
         return hasEntries && State.Configuration.IsMember(member) ? State.Base.Index : null;
     }
 
@@ -157,9 +157,9 @@ internal sealed class RaftGroupLog
     {
         if (AdmittedAt(member) is null)
             return false;
-        for (int i = State.ConfigurationEntries.Length - 1; i >= 0; i--)
+        for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
-            LogIndex index = State.ConfigurationEntries[i];
+            LogIndex index = State.ConfigurationIndexes[i];
             if (TryConfigurationAt(index)?.IsMember(member) != false)
                 return false;
             if (index <= committed)
@@ -168,26 +168,26 @@ internal sealed class RaftGroupLog
         return false;
     }
 
-    public static RaftKvException Damaged(string message) =>
+    public static RaftKvException DamagedLogError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
-    private static NodeState Decode(ReadOnlyMemory<byte> stored) => NodeState.Decode(stored.Span)
-        ?? throw Damaged("The Raft state in the log was written by an unsupported version of RaftKv.");
+    private static PersistedGroupState Decode(ReadOnlyMemory<byte> stored) => PersistedGroupState.Decode(stored.Span)
+        ?? throw DamagedLogError("The Raft state in the log was written by an unsupported version of RaftKv.");
 
     // Follows a redirect to the group's new number. If the redirect may have lost data (IsDoubtful), the group is marked the same way.
-    private void FollowRedirect(long number)
+    private void FollowRedirect(long walGroupId)
     {
-        bool isDoubtful = State.IsDoubtful;
-        ReadOnlyMemory<byte> stored = Log.State(number);
-        Number = number;
-        State = stored.IsEmpty ? new NodeState(default, LogPosition.Zero, Configuration.Empty) { IsDoubtful = true } : Decode(stored);
-        if (isDoubtful && !State.IsDoubtful)
-            State = State with { IsDoubtful = true };
+        bool mayHaveLostData = State.MayHaveLostData;
+        ReadOnlyMemory<byte> stored = Log.State(walGroupId);
+        WalGroupId = walGroupId;
+        State = stored.IsEmpty ? new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty) { MayHaveLostData = true } : Decode(stored);
+        if (mayHaveLostData && !State.MayHaveLostData)
+            State = State with { MayHaveLostData = true };
     }
 
     private Configuration ConfigurationAt(LogIndex index)
     {
-        LogIndex entryIndex = State.ConfigurationEntries.LastOrDefault(entry => entry <= index);
+        LogIndex entryIndex = State.ConfigurationIndexes.LastOrDefault(entry => entry <= index);
         return entryIndex == LogIndex.Zero ? State.Configuration : ReadConfiguration(entryIndex);
     }
 
@@ -205,8 +205,8 @@ internal sealed class RaftGroupLog
 
     private LogFormat? ReadFormatAt(LogPosition position)
     {
-        long known = State.ConfigurationEntries.LastOrDefault(entry => entry <= position.Index, State.Base.Index).Value;
-        if (Log.FirstIndex(Number) > known + 1 || Log.Tag(Number, position.Index.Value) != position.Term.Value
+        long configurationIndex = State.ConfigurationIndexes.LastOrDefault(entry => entry <= position.Index, State.Base.Index).Value;
+        if (Log.FirstIndex(WalGroupId) > configurationIndex + 1 || Log.Tag(WalGroupId, position.Index.Value) != position.Term.Value
             || TryConfigurationAt(position.Index) is not { } configuration)
         {
             return null;
@@ -215,10 +215,10 @@ internal sealed class RaftGroupLog
         List<WalEntry> entries = [];
         try
         {
-            for (long next = known + 1; next <= position.Index.Value; next = entries[^1].Index + 1)
+            for (long next = configurationIndex + 1; next <= position.Index.Value; next = entries[^1].Index + 1)
             {
                 entries.Clear();
-                Log.Read(Number, next, position.Index.Value, ReadBytesMax, entries);
+                Log.Read(WalGroupId, next, position.Index.Value, ReadBytesMax, entries);
                 foreach (WalEntry entry in entries.Where(entry => entry.Kind == (byte)EntryKind.Configuration))
                 {
                     if (!ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration later))
@@ -237,9 +237,9 @@ internal sealed class RaftGroupLog
     private Configuration ReadConfiguration(LogIndex index)
     {
         List<WalEntry> stored = [];
-        Log.Read(Number, index.Value, index.Value, long.MaxValue, stored);
+        Log.Read(WalGroupId, index.Value, index.Value, long.MaxValue, stored);
         return ConfigurationCodec.TryDecode(stored[0].Payload.Span, out Configuration configuration)
             ? configuration
-            : throw Damaged($"Entry {index} should contain a membership configuration, but does not.");
+            : throw DamagedLogError($"Entry {index} should contain a membership configuration, but does not.");
     }
 }

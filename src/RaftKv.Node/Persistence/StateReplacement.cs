@@ -18,19 +18,19 @@ public sealed class StateReplacement
     internal StateReplacement(RaftGroupLog group) => _group = group;
 
     /// <summary>Whether the state machine's state is untrusted, and must be replaced by a snapshot before it is used.</summary>
-    public bool IsDistrusted => _group.State.IsDistrusted;
+    public bool IsDistrusted => _group.State.NeedsStateRebuild;
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's, up to three.</summary>
-    public int Rebuilds => _group.State.Rebuilds;
+    public int Rebuilds => _group.State.RebuildCount;
 
     /// <summary>Whether a snapshot installation is recorded as pending, as after a crash during one.</summary>
-    internal bool IsInstalling => _group.State.Installing is not null;
+    internal bool IsInstalling => _group.State.InstallingSnapshot is not null;
 
     /// <summary>Whether the state can be rebuilt, either from a complete log or from another member that stores data.</summary>
     /// <param name="self">This member's ID.</param>
     public bool IsPossible(NodeId self)
     {
-        Configuration members = _group.NewestReadable(_group.LastConfiguration);
+        Configuration members = _group.LatestReadableConfiguration(_group.LastConfigurationIndex);
         return (_group.Damage.IsNone && _group.State.Base == LogPosition.Zero)
             || members.Members().Any(member => member != self && !members.IsWitness(member));
     }
@@ -38,15 +38,21 @@ public sealed class StateReplacement
     /// <summary>Marks the state machine's state as untrusted until <see cref="End"/>.</summary>
     public void Distrust()
     {
-        if (!_group.State.IsDistrusted)
-            _group.Write(_group.State with { IsDistrusted = true, Rebuilds = Math.Min(_group.State.Rebuilds + 1, NodeState.RebuildsMax) });
+        if (!_group.State.NeedsStateRebuild)
+        {
+            _group.Write(_group.State with
+            {
+                NeedsStateRebuild = true,
+                RebuildCount = Math.Min(_group.State.RebuildCount + 1, PersistedGroupState.RebuildsMax),
+            });
+        }
     }
 
     /// <summary>Resets the count of rebuilds, because the whole state has matched the majority's.</summary>
     public void Trust()
     {
-        if (_group.State.Rebuilds > 0)
-            _group.Write(_group.State with { Rebuilds = 0 });
+        if (_group.State.RebuildCount > 0)
+            _group.Write(_group.State with { RebuildCount = 0 });
     }
 
     /// <summary>Durably records that a snapshot is about to be installed. Nothing else may be written until <see cref="End"/>.</summary>
@@ -55,7 +61,7 @@ public sealed class StateReplacement
     public void Begin(LogPosition position, Configuration configuration)
     {
         ArgumentNullException.ThrowIfNull(configuration);
-        _group.Write(_group.State with { Installing = new PendingInstall(position, configuration) });
+        _group.Write(_group.State with { InstallingSnapshot = new PendingSnapshotInstall(position, configuration) });
     }
 
     /// <summary>
@@ -64,34 +70,34 @@ public sealed class StateReplacement
     /// </summary>
     public void End()
     {
-        PendingInstall install = _group.State.Installing
+        PendingSnapshotInstall install = _group.State.InstallingSnapshot
             ?? throw new InvalidOperationException("The snapshot installation cannot be completed, because none is in progress.");
         (LogPosition position, long index) = (install.Position, install.Position.Index.Value);
-        (WriteAheadLog log, long number) = (_group.Log, _group.Number);
+        (WriteAheadLog log, long walGroupId) = (_group.Log, _group.WalGroupId);
         bool hasPosition = position == _group.State.Base
-            || (index >= log.FirstIndex(number) && index <= log.LastIndex(number) && log.Tag(number, index) == position.Term.Value);
-        LogIndex[] following = [.. _group.State.ConfigurationEntries.Where(entry => hasPosition && entry > position.Index)];
+            || (index >= log.FirstIndex(walGroupId) && index <= log.LastIndex(walGroupId) && log.Tag(walGroupId, index) == position.Term.Value);
+        LogIndex[] laterConfigurationIndexes = [.. _group.State.ConfigurationIndexes.Where(entry => hasPosition && entry > position.Index)];
         _batch.Clear();
         // Truncate the log by overwriting one entry, which removes all later entries. The release below removes the earlier ones.
-        if (!hasPosition && index <= log.LastIndex(number))
-            _batch.AddEntry(number, Math.Max(index, log.FirstIndex(number)), position.Term.Value, (byte)EntryKind.Noop, []);
+        if (!hasPosition && index <= log.LastIndex(walGroupId))
+            _batch.AddEntry(walGroupId, Math.Max(index, log.FirstIndex(walGroupId)), position.Term.Value, (byte)EntryKind.Noop, []);
         // Adopt the snapshot's term if it is newer. This member has not voted in that term.
         HardState hardState = position.Term > _group.State.HardState.Term
             ? new HardState(position.Term, NodeId.None, _group.State.HardState.Commit)
             : _group.State.HardState;
-        NodeState state = _group.State with
+        PersistedGroupState state = _group.State with
         {
             HardState = hardState,
             Base = position,
             Configuration = install.Configuration,
-            ConfigurationEntries = following,
-            Installing = null,
-            IsDistrusted = false,
+            ConfigurationIndexes = laterConfigurationIndexes,
+            InstallingSnapshot = null,
+            NeedsStateRebuild = false,
         };
-        _batch.SetState(number, state.Encode());
+        _batch.SetState(walGroupId, state.Encode());
         log.Append(_batch);
         _group.State = state;
-        log.Release(number, index);
+        log.Release(walGroupId, index);
         _group.RefreshDamage();
     }
 
@@ -99,28 +105,28 @@ public sealed class StateReplacement
     /// Calls <see cref="ResolvePendingInstall"/>. Then, if the state machine is empty and no entry has been released, lets the state be rebuilt from
     /// the log.
     /// </summary>
-    internal void ResolveUntrustedState(LogPosition machine)
+    internal void ResolveUntrustedState(LogPosition machineApplied)
     {
-        ResolvePendingInstall(machine);
-        if (_group.State.IsDistrusted && machine == LogPosition.Zero && _group.State.Base == LogPosition.Zero)
-            _group.Write(_group.State with { IsDistrusted = false });
+        ResolvePendingInstall(machineApplied);
+        if (_group.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && _group.State.Base == LogPosition.Zero)
+            _group.Write(_group.State with { NeedsStateRebuild = false });
     }
 
     /// <summary>Completes or abandons an installation that a crash interrupted. The state machine's position shows how far it got.</summary>
     internal void ResolvePendingInstall(LogPosition machineApplied)
     {
-        if (_group.State.Installing is not { } pending)
+        if (_group.State.InstallingSnapshot is not { } pending)
             return;
         // An untrusted state may be as new as the snapshot, so its position proves the installation only if the log ends before the snapshot.
-        bool mayBeOldState = _group.State.IsDistrusted && pending.Position.Index.Value <= _group.Log.LastIndex(_group.Number);
+        bool mayBeOldState = _group.State.NeedsStateRebuild && pending.Position.Index.Value <= _group.Log.LastIndex(_group.WalGroupId);
         bool hasReachedSnapshot = machineApplied.Index >= pending.Position.Index;
         if (hasReachedSnapshot && !mayBeOldState)
             End();
         else
-            _group.State = _group.State with { Installing = null };
+            _group.State = _group.State with { InstallingSnapshot = null };
         // A position between the old state and the new one means that the disk has lost part of the installed snapshot.
         bool isPartlyInstalled = machineApplied.Index < pending.Position.Index && machineApplied.Index > _group.State.Base.Index
-            && machineApplied.Index.Value > _group.Log.LastIndex(_group.Number);
+            && machineApplied.Index.Value > _group.Log.LastIndex(_group.WalGroupId);
         if (isPartlyInstalled)
             Distrust();
     }

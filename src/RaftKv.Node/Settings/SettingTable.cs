@@ -7,7 +7,7 @@ namespace RaftKv;
 /// <summary>One option of an options class.</summary>
 /// <param name="Property">Its public property, whose name is also its configuration key.</param>
 /// <param name="Attribute">Its range and its flag.</param>
-internal sealed record SettingRow(PropertyInfo Property, SettingAttribute Attribute)
+internal sealed record SettingDescriptor(PropertyInfo Property, SettingAttribute Attribute)
 {
     public string Name => Property.Name;
 
@@ -21,10 +21,10 @@ internal sealed record SettingRow(PropertyInfo Property, SettingAttribute Attrib
 internal static class SettingTable<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>
     where T : class
 {
-    public static IReadOnlyList<SettingRow> Rows { get; } =
+    public static IReadOnlyList<SettingDescriptor> Rows { get; } =
     [
         .. typeof(T).GetProperties().Where(static property => property.CanWrite && property.PropertyType != typeof(IConfigurationSection))
-            .Select(static property => new SettingRow(property, property.GetCustomAttribute<SettingAttribute>() ?? new())),
+            .Select(static property => new SettingDescriptor(property, property.GetCustomAttribute<SettingAttribute>() ?? new())),
     ];
 
     /// <summary>Returns one message for each option that is out of its range.</summary>
@@ -36,7 +36,7 @@ internal static class SettingTable<[DynamicallyAccessedMembers(DynamicallyAccess
         T options, TLower target, params string[] converted)
         where TLower : class
     {
-        foreach ((SettingRow from, SettingRow to) in Rows.Where(row => !converted.Contains(row.Name))
+        foreach ((SettingDescriptor from, SettingDescriptor to) in Rows.Where(row => !converted.Contains(row.Name))
             .Join(SettingTable<TLower>.Rows, static row => (row.Name, row.Type), static row => (row.Name, row.Type), ValueTuple.Create))
         {
             to.Property.SetValue(target, from.Property.GetValue(options));

@@ -17,8 +17,8 @@ internal sealed class DataDirectory : IDisposable
     private readonly IStorageDirectory _root;
     private readonly bool _ownsRoot;
     private readonly IDisposable _lock;
-    private LogDirectory? _log;
-    private CustomLog? _customLog;
+    private LogDirectory? _logDirectory;
+    private CustomLogStoreHandle? _customLog;
     private IStorageDirectory? _defaultLogFolder;
 
     private DataDirectory(IStorageDirectory root, bool ownsRoot, IDisposable directoryLock)
@@ -35,17 +35,17 @@ internal sealed class DataDirectory : IDisposable
     public static DataDirectory Open(RaftNodeOptions options)
     {
         if (options.Storage is null)
-            ServerDirectory.ThrowIfServerData(options.DataDirectory!);
+            ServerDataDetector.ThrowIfServerData(options.DataDirectory!);
         DataDirectory directory = Acquire(options.Storage ?? OsDirectory.Open(options.DataDirectory!), owns: options.Storage is null);
         try
         {
-            SeededDirectory.RequireFinished(directory.Root);
-            bool wasForced = IdentityFile.ReadNext(directory.Root) is not null;
-            if (!wasForced)
+            DataDirectorySeeder.RequireFinished(directory.Root);
+            bool hasPendingNewCluster = IdentityFile.ReadPending(directory.Root) is not null;
+            if (!hasPendingNewCluster)
                 directory.VerifyIdentity(options);
-            directory.FindLog(options);
-            ForcedNewCluster.Finish(directory);
-            if (wasForced)
+            directory.OpenLogLocation(options);
+            ForceNewClusterOperation.ResumeIfInterrupted(directory);
+            if (hasPendingNewCluster)
                 directory.VerifyIdentity(options);
             return directory;
         }
@@ -91,25 +91,25 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>Checks that this member's log is at the configured location, or may be put there. No log is changed.</summary>
     /// <param name="options">The options that specify the location.</param>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
-    public void FindLog(RaftNodeOptions options)
+    public void OpenLogLocation(RaftNodeOptions options)
     {
         NodeIdentity? identity = IdentityFile.Read(_root);
         if (options.OpenLog is null)
-            _log = LogDirectory.Open(_root, identity, options.LogDirectory);
+            _logDirectory = LogDirectory.Open(_root, identity, options.LogDirectory);
         else
-            _customLog = CustomLog.Open(_root, identity, options);
+            _customLog = CustomLogStoreHandle.Open(_root, identity, options);
     }
 
-    /// <summary>Moves the log to the location that <see cref="FindLog"/> has checked, and records that location.</summary>
+    /// <summary>Moves the log to the location that <see cref="OpenLogLocation"/> has checked, and records that location.</summary>
     public void RelocateLog(NodeIdentity identity, WalOptions options)
     {
-        _log?.Claim(identity, options);
-        _customLog?.Claim(identity);
+        _logDirectory?.MigrateAndRecordLocation(identity, options);
+        _customLog?.MigrateAndRecordLocation(identity);
     }
 
     /// <summary>Opens the log for a starting member, after <see cref="RelocateLog"/>. The caller closes the log before this directory.</summary>
     public OpenedLog OpenLog(WalOptions options, int peerCount, long epoch) =>
-        _customLog is null ? OpenedLog.Open(_log!.Files, options, peerCount, epoch) : OpenedLog.Of(_customLog.OpenLog(), peerCount, epoch);
+        _customLog is null ? OpenedLog.Open(_logDirectory!.Files, options, peerCount, epoch) : OpenedLog.Of(_customLog.OpenLog(), peerCount, epoch);
 
     /// <summary>
     /// Opens the log at its current location with all intact records, so that damage that was already repaired does not fail the call.
@@ -117,16 +117,16 @@ internal sealed class DataDirectory : IDisposable
     public WriteAheadLog OpenCurrentLog()
     {
         WalOptions options = new() { KeepWhatFollowsDamage = true };
-        if (IdentityFile.Read(_root)?.Log is null)
+        if (IdentityFile.Read(_root)?.ExternalLogLocation is null)
             return WriteAheadLog.Open(_defaultLogFolder ??= _root.OpenDirectory(LogDirectory.DefaultFolderName), options);
-        return _customLog?.OpenLog() ?? WriteAheadLog.Open(_log!.Files, options);
+        return _customLog?.OpenLog() ?? WriteAheadLog.Open(_logDirectory!.Files, options);
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>
     public IStorageDirectory OpenStore(GroupId group)
     {
         if (group == default)
-            return _root.OpenDirectory(DirectoryEntries.Store);
+            return _root.OpenDirectory(DataDirectoryNames.Store);
         using IStorageDirectory groups = _root.OpenDirectory("groups");
         return groups.OpenDirectory(group.ToString());
     }
@@ -150,7 +150,7 @@ internal sealed class DataDirectory : IDisposable
 
     public void Dispose()
     {
-        _log?.Dispose();
+        _logDirectory?.Dispose();
         _customLog?.Dispose();
         _defaultLogFolder?.Dispose();
         _lock.Dispose();

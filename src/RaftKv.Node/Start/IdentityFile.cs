@@ -23,13 +23,13 @@ namespace RaftKv.Node.Start;
 /// </code>
 /// The file is written under a temporary name, flushed and renamed, so it is either complete or absent. A crash during the first start
 /// therefore leaves a directory that starts fresh. <c>identity.next</c> has the same format, and exists while the directory is being moved
-/// to another cluster (<see cref="ForcedNewCluster"/>).
+/// to another cluster (<see cref="ForceNewClusterOperation"/>).
 /// </remarks>
 internal static class IdentityFile
 {
     public const string Name = "identity";
 
-    public const string NextName = "identity.next";
+    public const string PendingName = "identity.next";
 
     public const string TemporaryName = "identity.new";
 
@@ -38,8 +38,8 @@ internal static class IdentityFile
     // A separate version, because builds that know only version 1 would start a new, empty log in the data directory.
     private const ushort VersionWithLogLocation = 2;
     private const int LocationBytes = 9;
-    private const byte BuiltInLog = 1;
-    private const byte CustomLog = 2;
+    private const byte BuiltInLogKind = 1;
+    private const byte CustomLogKind = 2;
     private const int FixedBytes = 24;
     private const int ChecksumBytes = 4;
     private const int BytesMax = 128 * 1024;
@@ -51,12 +51,12 @@ internal static class IdentityFile
     public static void Replace(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name, replaces: true);
 
     /// <summary>Durably writes the identity that will replace the current one.</summary>
-    public static void WriteNext(IStorageDirectory directory, NodeIdentity next) => Write(directory, next, NextName);
+    public static void WritePending(IStorageDirectory directory, NodeIdentity next) => Write(directory, next, PendingName);
 
     /// <summary>Replaces the current identity with the pending one in <c>identity.next</c>.</summary>
-    public static void CommitNext(IStorageDirectory directory)
+    public static void CommitPending(IStorageDirectory directory)
     {
-        directory.Rename(NextName, Name);
+        directory.Rename(PendingName, Name);
         directory.Flush();
     }
 
@@ -68,10 +68,10 @@ internal static class IdentityFile
     /// <summary>Reads the pending identity from <c>identity.next</c>. Returns null if there is none.</summary>
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     /// <exception cref="RaftKvException">The directory was written by a later version.</exception>
-    public static NodeIdentity? ReadNext(IStorageDirectory directory) => Read(directory, NextName);
+    public static NodeIdentity? ReadPending(IStorageDirectory directory) => Read(directory, PendingName);
 
     /// <summary>Returns when the identity was written, in Unix seconds, or 0 if the directory is not on a real file system.</summary>
-    public static long WrittenAt(IStorageDirectory directory) =>
+    public static long LastWriteUnixSeconds(IStorageDirectory directory) =>
         new FileInfo(Path.Combine(directory.Path, Name)) is { Exists: true } file ? new DateTimeOffset(file.LastWriteTimeUtc).ToUnixTimeSeconds() : 0;
 
     private static void Write(IStorageDirectory directory, NodeIdentity identity, string name, bool replaces = false) =>
@@ -92,10 +92,10 @@ internal static class IdentityFile
 
     private static byte[] Encode(NodeIdentity identity)
     {
-        byte[] location = identity.Log is null ? [] : EncodeLocation(identity.Log);
+        byte[] location = identity.ExternalLogLocation is null ? [] : EncodeLocation(identity.ExternalLogLocation);
         byte[] bytes = [.. new byte[FixedBytes + identity.ClusterId.Length], .. location, .. new byte[ChecksumBytes]];
         BinaryPrimitives.WriteUInt32LittleEndian(bytes, Magic);
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(4), identity.Log is null ? Version : VersionWithLogLocation);
+        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(4), identity.ExternalLogLocation is null ? Version : VersionWithLogLocation);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(6), (ushort)identity.ClusterId.Length);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8), identity.NodeId.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(16), identity.Incarnation);
@@ -126,17 +126,19 @@ internal static class IdentityFile
             new NodeId(BinaryPrimitives.ReadInt64LittleEndian(content[8..])),
             BinaryPrimitives.ReadUInt64LittleEndian(content[16..]))
         {
-            Log = version == Version ? null : DecodeLocation(content[nameEnd..]),
+            ExternalLogLocation = version == Version ? null : DecodeLocation(content[nameEnd..]),
         };
     }
 
     private static byte[] EncodeLocation(LogLocation location)
     {
-        byte[] bytes = [location.StoreIdentity is null ? BuiltInLog : CustomLog, .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(location.Path)];
+        byte[] bytes = [location.StoreIdentity is null
+            ? BuiltInLogKind
+            : CustomLogKind, .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(location.Path)];
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), location.StoreIdentity ?? 0);
         return bytes;
     }
 
     private static LogLocation DecodeLocation(ReadOnlySpan<byte> bytes) =>
-        new(Encoding.UTF8.GetString(bytes[LocationBytes..]), bytes[0] == BuiltInLog ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
+        new(Encoding.UTF8.GetString(bytes[LocationBytes..]), bytes[0] == BuiltInLogKind ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
 }

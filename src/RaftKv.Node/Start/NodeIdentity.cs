@@ -11,9 +11,9 @@ namespace RaftKv.Node.Start;
 internal sealed record NodeIdentity(string ClusterId, NodeId NodeId, ulong Incarnation)
 {
     /// <summary>The log's location, or null for the folder <c>wal</c>.</summary>
-    public LogLocation? Log { get; init; }
+    public LogLocation? ExternalLogLocation { get; init; }
 
     /// <summary>Returns the incarnation that Raft messages carry. It changes if either the directory or its log is lost and recreated.</summary>
-    /// <param name="log">The log's own identity.</param>
-    public long IncarnationWithLog(long log) => (long)Incarnation == log ? log : (long)Incarnation ^ log;
+    /// <param name="logIdentity">The log's own identity.</param>
+    public long IncarnationWithLog(long logIdentity) => (long)Incarnation == logIdentity ? logIdentity : (long)Incarnation ^ logIdentity;
 }

@@ -38,7 +38,7 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
             unreadable = corruption;
             log = WriteAheadLog.Open(directory, options);
         }
-        return Begin(log, unreadable, number, () => directory.List().Any(name => name.Contains(QuarantineSuffix, StringComparison.Ordinal)));
+        return FinishOpening(log, unreadable, number, () => directory.List().Any(name => name.Contains(QuarantineSuffix, StringComparison.Ordinal)));
     }
 
     /// <summary>
@@ -56,17 +56,17 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         if (others < 2 && log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } lost)
         {
             log.Dispose();
-            throw StopReasons.Irreparable($"{(lost.Lost.Count == 0 ? "acknowledged writes" : "its term and vote")} ({lost.File}: {lost.What})");
+            throw StopReasons.IrreparableLog($"{(lost.Lost.Count == 0 ? "acknowledged writes" : "its term and vote")} ({lost.File}: {lost.What})");
         }
-        return Begin(log, null, number, () => false);
+        return FinishOpening(log, null, number, () => false);
     }
 
-    private static OpenedLog Begin(WriteAheadLog log, StorageCorruptException? unreadable, long number, Func<bool> hasQuarantinedFiles)
+    private static OpenedLog FinishOpening(WriteAheadLog log, StorageCorruptException? unreadable, long epoch, Func<bool> hasQuarantinedFiles)
     {
         try
         {
-            DamageRecords.Write(log, number, hasQuarantinedFiles());
-            GroupNumbers.ReleaseAbandoned(log);
+            LogDamageRecorder.Write(log, epoch, hasQuarantinedFiles());
+            WalGroupIdMapper.ReleaseAbandoned(log);
             return new OpenedLog(log, unreadable);
         }
         catch

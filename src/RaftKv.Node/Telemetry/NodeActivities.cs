@@ -9,7 +9,7 @@ internal static class NodeActivities
     public static ActivitySource Source { get; } = new(NodeMetrics.Name);
 
     /// <summary>Whether there is a listener, and the request is not a background call of the library.</summary>
-    public static bool IsEnabled => Source.HasListeners() && !BackgroundTrace.IsSuppressed;
+    public static bool IsEnabled => Source.HasListeners() && !TraceSuppressor.IsSuppressed;
 
     /// <summary>Runs a request inside an activity, and records any error.</summary>
     public static async ValueTask<T> TraceAsync<T>(string name, NodeId node, GroupId group, Func<ValueTask<T>> request)

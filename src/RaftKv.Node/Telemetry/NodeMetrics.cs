@@ -23,28 +23,28 @@ internal sealed class NodeMetrics : IDisposable
     private readonly Counter<long> _elections;
     private readonly Counter<long> _leaderChanges;
     private readonly Counter<long> _faults;
-    private readonly Counter<long> _dropped;
+    private readonly Counter<long> _messageDrops;
     private readonly Counter<long> _connectionsRefused;
-    private readonly Counter<long> _repaired;
-    private readonly Counter<long> _attested;
-    private readonly Counter<long> _rebuilt;
-    private readonly Counter<long> _fetched;
-    private readonly Counter<long> _decisions;
-    private readonly Counter<long> _sent;
-    private readonly Counter<long> _received;
+    private readonly Counter<long> _repairedEntries;
+    private readonly Counter<long> _attestedSlices;
+    private readonly Counter<long> _stateRebuilds;
+    private readonly Counter<long> _snapshotFetches;
+    private readonly Counter<long> _membershipDecisions;
+    private readonly Counter<long> _bytesSent;
+    private readonly Counter<long> _bytesReceived;
     private readonly Histogram<double> _proposalSeconds;
     private readonly Histogram<double> _readSeconds;
     private readonly Histogram<double> _commitSeconds;
     private readonly Histogram<double> _applySeconds;
-    private readonly Histogram<double> _logSeconds;
-    private readonly Histogram<long> _applyCommands;
-    private readonly Histogram<long> _logBytes;
+    private readonly Histogram<double> _logWriteSeconds;
+    private readonly Histogram<long> _applyBatchSize;
+    private readonly Histogram<long> _logWriteBytes;
     private readonly TimeProvider _time;
 
     public NodeMetrics(RaftNodeOptions options)
     {
         _time = options.TimeProvider;
-        Flushes = new RecentFlushes(_time);
+        Flushes = new FlushLatencyTracker(_time);
         _meter = new Meter(new MeterOptions(Name)
         {
             Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", options.NodeId.Value)],
@@ -55,41 +55,41 @@ internal sealed class NodeMetrics : IDisposable
         _elections = _meter.CreateCounter<long>("raftkv.elections", "{election}");
         _leaderChanges = _meter.CreateCounter<long>("raftkv.leader.changes", "{change}");
         _faults = _meter.CreateCounter<long>("raftkv.faults", "{fault}");
-        _dropped = _meter.CreateCounter<long>("raftkv.peer.drops", "{event}");
+        _messageDrops = _meter.CreateCounter<long>("raftkv.peer.drops", "{event}");
         _connectionsRefused = _meter.CreateCounter<long>("raftkv.connection.refusals", "{connection}");
-        _repaired = _meter.CreateCounter<long>("raftkv.log.mended", "{entry}");
-        _attested = _meter.CreateCounter<long>("raftkv.state.attested", "{slice}");
-        _rebuilt = _meter.CreateCounter<long>("raftkv.state.rebuilt", "{rebuild}");
-        _fetched = _meter.CreateCounter<long>("raftkv.state.fetched", "{transfer}");
-        _decisions = _meter.CreateCounter<long>("raftkv.membership.decisions", "{decision}");
-        _sent = _meter.CreateCounter<long>("raftkv.peer.sent", "By");
-        _received = _meter.CreateCounter<long>("raftkv.peer.received", "By");
+        _repairedEntries = _meter.CreateCounter<long>("raftkv.log.mended", "{entry}");
+        _attestedSlices = _meter.CreateCounter<long>("raftkv.state.attested", "{slice}");
+        _stateRebuilds = _meter.CreateCounter<long>("raftkv.state.rebuilt", "{rebuild}");
+        _snapshotFetches = _meter.CreateCounter<long>("raftkv.state.fetched", "{transfer}");
+        _membershipDecisions = _meter.CreateCounter<long>("raftkv.membership.decisions", "{decision}");
+        _bytesSent = _meter.CreateCounter<long>("raftkv.peer.sent", "By");
+        _bytesReceived = _meter.CreateCounter<long>("raftkv.peer.received", "By");
         _proposalSeconds = _meter.CreateHistogram<double>("raftkv.proposal.duration", "s");
         _readSeconds = _meter.CreateHistogram<double>("raftkv.read.duration", "s");
         _commitSeconds = _meter.CreateHistogram<double>("raftkv.commit.duration", "s");
         _applySeconds = _meter.CreateHistogram<double>("raftkv.apply.duration", "s");
-        _logSeconds = _meter.CreateHistogram<double>("raftkv.log.write.duration", "s");
-        _applyCommands = _meter.CreateHistogram<long>("raftkv.apply.batch", "{entry}");
-        _logBytes = _meter.CreateHistogram<long>("raftkv.log.write.size", "By");
+        _logWriteSeconds = _meter.CreateHistogram<double>("raftkv.log.write.duration", "s");
+        _applyBatchSize = _meter.CreateHistogram<long>("raftkv.apply.batch", "{entry}");
+        _logWriteBytes = _meter.CreateHistogram<long>("raftkv.log.write.size", "By");
     }
 
-    public RecentFlushes Flushes { get; }
+    public FlushLatencyTracker Flushes { get; }
 
     /// <summary>Whether the commit latency has a listener.</summary>
-    public bool MeasuresCommits => _commitSeconds.Enabled;
+    public bool IsCommitLatencyEnabled => _commitSeconds.Enabled;
 
     /// <summary>Returns a timestamp to pass back when the operation ends.</summary>
-    public long Start() => _time.GetTimestamp();
+    public long GetStartTimestamp() => _time.GetTimestamp();
 
     /// <summary>Registers the gauges of a host.</summary>
-    public void Observe(IObservedHost host)
+    public void RegisterGauges(IHostMetricsSource host)
     {
         _meter.CreateObservableGauge("raftkv.groups", () => host.Groups.Count(), "{group}");
-        _meter.CreateObservableGauge("raftkv.loop.queue", () => host.WaitingInputs, "{input}");
-        _meter.CreateObservableGauge("raftkv.log.queue", () => host.WaitingWrites, "{write}");
+        _meter.CreateObservableGauge("raftkv.loop.queue", () => host.InputQueueLength, "{input}");
+        _meter.CreateObservableGauge("raftkv.log.queue", () => host.WriteQueueLength, "{write}");
         _meter.CreateObservableGauge("raftkv.log.full", () => host.IsLogFull ? 1 : 0, "{log}");
-        _meter.CreateObservableGauge("raftkv.memory.limit", () => MemoryOf(host, static part => part.BytesMax), "By");
-        _meter.CreateObservableGauge("raftkv.memory.used", () => MemoryOf(host, static part => part.Used), "By");
+        _meter.CreateObservableGauge("raftkv.memory.limit", () => MeasureMemory(host, static part => part.BytesMax), "By");
+        _meter.CreateObservableGauge("raftkv.memory.used", () => MeasureMemory(host, static part => part.UsedBytes), "By");
         AddGroupGauge("raftkv.role", "{role}", host, group => (long)group.Status.Raft.Role);
         AddGroupGauge("raftkv.ready", "{group}", host, group => group.Status.IsReady ? 1 : 0);
         AddGroupGauge("raftkv.failures.tolerated", "{member}", host, group => group.Status.Health?.FailuresTolerated);
@@ -109,73 +109,74 @@ internal sealed class NodeMetrics : IDisposable
         AddGroupGauge("raftkv.state.rebuilding", "{group}", host, group => group.Status.IsRebuilding ? 1 : 0);
         AddGroupGauge("raftkv.proposals.pending", "{proposal}", host, group => group.Status.PendingProposals);
         AddGroupGauge("raftkv.reads.pending", "{read}", host, group => group.Status.PendingReads);
-        AddGroupGauge("raftkv.apply.queue", "{page}", host, group => group.WaitingToApply);
+        AddGroupGauge("raftkv.apply.queue", "{page}", host, group => group.ApplyQueueLength);
         _meter.CreateObservableGauge("raftkv.peer.lag", () => host.Groups.SelectMany(PeerLags), "{entry}");
     }
 
-    public void MembershipDecided() => _decisions.Add(1);
+    public void RecordMembershipDecision() => _membershipDecisions.Add(1);
 
-    public void ProposalEnded(string outcome, long start)
+    public void RecordProposal(string outcome, long startTimestamp)
     {
         KeyValuePair<string, object?> tag = new("raftkv.outcome", outcome);
         _proposals.Add(1, tag);
-        _proposalSeconds.Record(SecondsSince(start), tag);
+        _proposalSeconds.Record(SecondsSince(startTimestamp), tag);
     }
 
-    public void ReadEnded(string outcome, long start)
+    public void RecordRead(string outcome, long startTimestamp)
     {
         KeyValuePair<string, object?> tag = new("raftkv.outcome", outcome);
         _reads.Add(1, tag);
-        _readSeconds.Record(SecondsSince(start), tag);
+        _readSeconds.Record(SecondsSince(startTimestamp), tag);
     }
 
     /// <summary>Counts a request that was rejected before it began.</summary>
-    public void Refused(RaftKvError error) => _refusals.Add(1, new KeyValuePair<string, object?>("raftkv.error", error.ToString()));
+    public void RecordRefusedRequest(RaftKvError error) => _refusals.Add(1, new KeyValuePair<string, object?>("raftkv.error", error.ToString()));
 
-    public void Elected() => _elections.Add(1);
+    public void RecordElection() => _elections.Add(1);
 
-    public void LeaderChanged() => _leaderChanges.Add(1);
+    public void RecordLeaderChange() => _leaderChanges.Add(1);
 
-    public void Faulted(RaftKvError error) => _faults.Add(1, new KeyValuePair<string, object?>("raftkv.error", error.ToString()));
+    public void RecordFault(RaftKvError error) => _faults.Add(1, new KeyValuePair<string, object?>("raftkv.error", error.ToString()));
 
-    public void Dropped(NodeId peer) => _dropped.Add(1, new KeyValuePair<string, object?>("raftkv.peer", peer.Value));
+    public void RecordMessageDrop(NodeId peer) => _messageDrops.Add(1, new KeyValuePair<string, object?>("raftkv.peer", peer.Value));
 
-    public void ConnectionRefused() => _connectionsRefused.Add(1);
+    public void RecordRefusedConnection() => _connectionsRefused.Add(1);
 
-    public void Repaired(int entries) => _repaired.Add(entries);
+    public void RecordRepairedEntries(int entries) => _repairedEntries.Add(entries);
 
     /// <summary>A slice of the state was compared.</summary>
-    public void Attested(string outcome) => _attested.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
+    public void RecordAttestation(string outcome) => _attestedSlices.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
 
-    public void Rebuilt() => _rebuilt.Add(1);
+    public void RecordStateRebuild() => _stateRebuilds.Add(1);
 
-    public void Fetched(string outcome) => _fetched.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
+    public void RecordSnapshotFetch(string outcome) => _snapshotFetches.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
 
-    public void Sent(NodeId peer, long bytes) => _sent.Add(bytes, new KeyValuePair<string, object?>("raftkv.peer", peer.Value));
+    public void RecordBytesSent(NodeId peer, long bytes) => _bytesSent.Add(bytes, new KeyValuePair<string, object?>("raftkv.peer", peer.Value));
 
-    public void Received(NodeId peer, long bytes) => _received.Add(bytes, new KeyValuePair<string, object?>("raftkv.peer", peer.Value));
+    public void RecordBytesReceived(NodeId peer, long bytes) =>
+        _bytesReceived.Add(bytes, new KeyValuePair<string, object?>("raftkv.peer", peer.Value));
 
-    public void Committed(long start) => _commitSeconds.Record(SecondsSince(start));
+    public void RecordCommit(long startTimestamp) => _commitSeconds.Record(SecondsSince(startTimestamp));
 
-    public void Applied(int entries, long start)
+    public void RecordApply(int entries, long startTimestamp)
     {
-        _applyCommands.Record(entries);
-        _applySeconds.Record(SecondsSince(start));
+        _applyBatchSize.Record(entries);
+        _applySeconds.Record(SecondsSince(startTimestamp));
     }
 
-    public void Written(long bytes, long start)
+    public void RecordLogWrite(long bytes, long startTimestamp)
     {
-        Flushes.Add(start);
-        _logBytes.Record(bytes);
-        _logSeconds.Record(SecondsSince(start));
+        Flushes.Add(startTimestamp);
+        _logWriteBytes.Record(bytes);
+        _logWriteSeconds.Record(SecondsSince(startTimestamp));
     }
 
     public void Dispose() => _meter.Dispose();
 
-    private static IEnumerable<Measurement<long>> MemoryOf(IObservedHost host, Func<MemoryPart, long> value) =>
-        host.MemoryParts().Select(part => new Measurement<long>(value(part), new KeyValuePair<string, object?>("raftkv.part", part.Name)));
+    private static IEnumerable<Measurement<long>> MeasureMemory(IHostMetricsSource host, Func<MemoryQuotaUsage, long> value) =>
+        host.GetMemoryUsage().Select(part => new Measurement<long>(value(part), new KeyValuePair<string, object?>("raftkv.part", part.Name)));
 
-    private static IEnumerable<Measurement<long>> PeerLags(IObservedGroup group)
+    private static IEnumerable<Measurement<long>> PeerLags(IGroupMetricsSource group)
     {
         RaftStatus status = group.Status.Raft;
         foreach (PeerStatus peer in status.Peers)
@@ -188,11 +189,12 @@ internal sealed class NodeMetrics : IDisposable
     }
 
     // A null value produces no measurement.
-    private void AddGroupGauge(string name, string unit, IObservedHost host, Func<IObservedGroup, long?> value) => _meter.CreateObservableGauge(
+    private void AddGroupGauge(string name, string unit, IHostMetricsSource host, Func<IGroupMetricsSource, long?> value) =>
+        _meter.CreateObservableGauge(
         name,
         () => host.Groups.Select(group => (group.Id, Value: value(group))).Where(sample => sample.Value is not null)
             .Select(sample => new Measurement<long>(sample.Value!.Value, new KeyValuePair<string, object?>("raftkv.group", sample.Id.Value))),
         unit);
 
-    private double SecondsSince(long start) => _time.GetElapsedTime(start).TotalSeconds;
+    private double SecondsSince(long startTimestamp) => _time.GetElapsedTime(startTimestamp).TotalSeconds;
 }

@@ -7,15 +7,15 @@ namespace RaftKv.Node.Threads;
 /// </remarks>
 internal sealed class AutoResetSignal
 {
-    private const int Unset = 0;
-    private const int IsSet = 1;
-    private const int Awaited = 2;
+    private const int UnsignaledState = 0;
+    private const int SignaledState = 1;
+    private const int WaitingState = 2;
 
     private readonly int[] _state = GC.AllocateArray<int>(1, pinned: Futex.IsSupported);
 
     public void Set()
     {
-        if (Interlocked.Exchange(ref _state[0], IsSet) != Awaited)
+        if (Interlocked.Exchange(ref _state[0], SignaledState) != WaitingState)
             return;
         if (Futex.IsSupported)
         {
@@ -29,21 +29,21 @@ internal sealed class AutoResetSignal
     /// <summary>Waits until the signal is set, and resets it.</summary>
     public void Wait()
     {
-        while (Interlocked.CompareExchange(ref _state[0], Awaited, Unset) != IsSet)
-            SleepWhileAwaited();
-        Interlocked.Exchange(ref _state[0], Unset);
+        while (Interlocked.CompareExchange(ref _state[0], WaitingState, UnsignaledState) != SignaledState)
+            BlockWhileWaiting();
+        Interlocked.Exchange(ref _state[0], UnsignaledState);
     }
 
-    private void SleepWhileAwaited()
+    private void BlockWhileWaiting()
     {
         if (Futex.IsSupported)
         {
-            Futex.Wait(ref _state[0], Awaited);
+            Futex.Wait(ref _state[0], WaitingState);
             return;
         }
         lock (_state)
         {
-            if (Volatile.Read(ref _state[0]) == Awaited)
+            if (Volatile.Read(ref _state[0]) == WaitingState)
                 Monitor.Wait(_state);
         }
     }

@@ -3,22 +3,22 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Threads;
 
 /// <summary>Exponential backoff: the delays between retries, which double up to a maximum.</summary>
-/// <param name="first">The first delay.</param>
-/// <param name="max">The longest delay.</param>
+/// <param name="initialDelay">The first delay.</param>
+/// <param name="maxDelay">The longest delay.</param>
 /// <param name="random">Returns a number from 0 to 1. If given, each delay is shortened by up to half, so that retries are not in lockstep.</param>
-internal sealed class Backoff(TimeSpan first, TimeSpan max, Func<double>? random = null)
+internal sealed class Backoff(TimeSpan initialDelay, TimeSpan maxDelay, Func<double>? random = null)
 {
     private long _failures;
 
     /// <summary>Creates the backoff for attempts to reach another member.</summary>
-    public static Backoff ForMembers(ulong seed) =>
+    public static Backoff ForPeerReconnects(ulong seed) =>
         new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1), new SplittableRandom(seed).NextDouble);
 
     /// <summary>Returns the delay after a number of consecutive failures, counted from 1, for callers that keep the count.</summary>
-    public static TimeSpan Delay(TimeSpan first, TimeSpan max, long failures) =>
-        TimeSpan.FromTicks((long)Math.Min(first.Ticks * Math.Pow(2, Math.Min(failures - 1, 62)), max.Ticks));
+    public static TimeSpan Delay(TimeSpan initialDelay, TimeSpan maxDelay, long failures) =>
+        TimeSpan.FromTicks((long)Math.Min(initialDelay.Ticks * Math.Pow(2, Math.Min(failures - 1, 62)), maxDelay.Ticks));
 
-    public TimeSpan Next() => Delay(first, max, ++_failures) * (random is null ? 1 : 0.5 + (random() / 2));
+    public TimeSpan Next() => Delay(initialDelay, maxDelay, ++_failures) * (random is null ? 1 : 0.5 + (random() / 2));
 
     public void Reset() => _failures = 0;
 }

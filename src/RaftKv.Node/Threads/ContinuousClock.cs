@@ -15,28 +15,28 @@ public sealed partial class ContinuousClock : TimeProvider
     private const long NanosecondsPerSecond = 1_000_000_000;
 
     // <time.h> of each system.
-    private const int LinuxBootTime = 7;
-    private const int MacMonotonicRaw = 4;
+    private const int LinuxBootTimeClockId = 7;
+    private const int MacMonotonicRawClockId = 4;
 
-    private readonly int? _clock = OperatingSystem.IsLinux() ? LinuxBootTime : OperatingSystem.IsMacOS() ? MacMonotonicRaw : null;
+    private readonly int? _clockId = OperatingSystem.IsLinux() ? LinuxBootTimeClockId : OperatingSystem.IsMacOS() ? MacMonotonicRawClockId : null;
 
     private ContinuousClock()
     {
         // If the system lacks this clock, fall back to the runtime's.
-        if (_clock is { } clock && GetTime(clock, out _) != 0)
-            _clock = null;
+        if (_clockId is { } clock && GetTime(clock, out _) != 0)
+            _clockId = null;
     }
 
     /// <summary>The only instance.</summary>
     public static ContinuousClock Instance { get; } = new();
 
     /// <inheritdoc/>
-    public override long TimestampFrequency => _clock is null ? System.TimestampFrequency : NanosecondsPerSecond;
+    public override long TimestampFrequency => _clockId is null ? System.TimestampFrequency : NanosecondsPerSecond;
 
     /// <inheritdoc/>
     public override long GetTimestamp()
     {
-        if (_clock is not { } clock)
+        if (_clockId is not { } clock)
             return System.GetTimestamp();
         _ = GetTime(clock, out TimeSpec now);
         return now.Seconds * NanosecondsPerSecond + now.Nanoseconds;

@@ -10,15 +10,15 @@ internal sealed class DedicatedThread : SynchronizationContext
     {
     }
 
-    public static DedicatedThread Marker { get; } = new();
+    public static DedicatedThread MarkerContext { get; } = new();
 
     /// <summary>Marks the current thread until the result is disposed of.</summary>
-    public static Scope Enter() => new(Marker);
+    public static Scope MarkCurrentThread() => new(MarkerContext);
 
     /// <summary>Starts a thread that is permanently marked.</summary>
     public static void Start(string name, Action run) => new Thread(() =>
     {
-        SetSynchronizationContext(Marker);
+        SetSynchronizationContext(MarkerContext);
         run();
     })
     { IsBackground = true, Name = name }.UnsafeStart();

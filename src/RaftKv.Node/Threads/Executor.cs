@@ -9,8 +9,8 @@ namespace RaftKv.Node.Threads;
 internal abstract class Executor
 {
     /// <summary>Creates an executor.</summary>
-    /// <param name="hasContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this executor.</param>
-    protected Executor(bool hasContext) => SyncContext = hasContext ? new ExecutorContext(this) : null;
+    /// <param name="hasSyncContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this executor.</param>
+    protected Executor(bool hasSyncContext) => SyncContext = hasSyncContext ? new ExecutorContext(this) : null;
 
     /// <summary>The approximate number of jobs that wait to run.</summary>
     public abstract int QueueLength { get; }
@@ -18,7 +18,7 @@ internal abstract class Executor
     /// <summary>The synchronization context that jobs must run in, or null if this executor does not provide one.</summary>
     protected SynchronizationContext? SyncContext { get; }
 
-    public void Add(IPoolWork work) => Add(new Job(static work => ((IPoolWork)work!).Run(), work));
+    public void Add(IPoolWorkItem work) => Add(new Job(static work => ((IPoolWorkItem)work!).Run(), work));
 
     public void Add(Action work) => Add(new Job(static work => ((Action)work!)(), work));
 
@@ -44,7 +44,7 @@ internal abstract class Executor
     /// <param name="stopping">Ends the pause early, without an exception.</param>
     public async ValueTask PauseAsync(TimeSpan duration, TimeProvider time, CancellationToken stopping)
     {
-        await Pause.ForAsync(duration, time, stopping).InPlace();
+        await InterruptibleDelay.WaitAsync(duration, time, stopping).InPlace();
         await new ResumeAwaiter(this);
     }
 

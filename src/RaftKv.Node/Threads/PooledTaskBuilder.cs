@@ -8,7 +8,7 @@ namespace RaftKv;
 /// </summary>
 internal struct PooledTaskBuilder<T>
 {
-    private MethodTaskSource<T>? _source;
+    private AsyncMethodTaskSource<T>? _source;
     private T? _result;
 
     public static PooledTaskBuilder<T> Create() => default;
@@ -17,10 +17,10 @@ internal struct PooledTaskBuilder<T>
     public readonly ValueTask<T> Task => _source is null ? new ValueTask<T>(_result!) : new ValueTask<T>(_source, _source.Version);
 
 #pragma warning disable CA1822 // The compiler calls them on the builder.
-    public readonly void Start<TMethod>(ref TMethod method)
-        where TMethod : IAsyncStateMachine => default(AsyncValueTaskMethodBuilder).Start(ref method);
+    public readonly void Start<TMethod>(ref TMethod stateMachine)
+        where TMethod : IAsyncStateMachine => default(AsyncValueTaskMethodBuilder).Start(ref stateMachine);
 
-    public readonly void SetStateMachine(IAsyncStateMachine method)
+    public readonly void SetStateMachine(IAsyncStateMachine stateMachine)
     {
         // Needed only by builders that box the state machine up front.
     }
@@ -40,29 +40,29 @@ internal struct PooledTaskBuilder<T>
         _source.Fail(reason);
     }
 
-    public void AwaitOnCompleted<TAwaiter, TMethod>(ref TAwaiter awaiter, ref TMethod method)
+    public void AwaitOnCompleted<TAwaiter, TMethod>(ref TAwaiter awaiter, ref TMethod stateMachine)
         where TAwaiter : INotifyCompletion
-        where TMethod : IAsyncStateMachine => awaiter.OnCompleted(GetContinuation(ref method));
+        where TMethod : IAsyncStateMachine => awaiter.OnCompleted(GetContinuation(ref stateMachine));
 
-    public void AwaitUnsafeOnCompleted<TAwaiter, TMethod>(ref TAwaiter awaiter, ref TMethod method)
+    public void AwaitUnsafeOnCompleted<TAwaiter, TMethod>(ref TAwaiter awaiter, ref TMethod stateMachine)
         where TAwaiter : ICriticalNotifyCompletion
-        where TMethod : IAsyncStateMachine => awaiter.UnsafeOnCompleted(GetContinuation(ref method));
+        where TMethod : IAsyncStateMachine => awaiter.UnsafeOnCompleted(GetContinuation(ref stateMachine));
 
-    // The first await copies the state machine from the stack into the object. This builder is part of that copy, so _reply must be set before the
+    // The first await copies the state machine from the stack into the object. This builder is part of that copy, so _source must be set before the
     // copy is made.
-    private Action GetContinuation<TMethod>(ref TMethod method)
+    private Action GetContinuation<TMethod>(ref TMethod stateMachine)
         where TMethod : IAsyncStateMachine
     {
-        if (_source is not RunningMethod<TMethod> running)
+        if (_source is not StateMachineBox<TMethod> box)
         {
-            _source = running = SharedPool<RunningMethod<TMethod>>.Rent();
-            running.Method = method;
+            _source = box = SharedPool<StateMachineBox<TMethod>>.Rent();
+            box.StateMachine = stateMachine;
         }
-        running.Context = ExecutionContext.Capture();
-        return running.Resume;
+        box.Context = ExecutionContext.Capture();
+        return box.Resume;
     }
 
-    private sealed class FailedTaskSource : MethodTaskSource<T>
+    private sealed class FailedTaskSource : AsyncMethodTaskSource<T>
     {
         protected override void OnResultConsumed()
         {
@@ -70,14 +70,14 @@ internal struct PooledTaskBuilder<T>
         }
     }
 
-    private sealed class RunningMethod<TMethod> : MethodTaskSource<T>
+    private sealed class StateMachineBox<TMethod> : AsyncMethodTaskSource<T>
         where TMethod : IAsyncStateMachine
     {
-        private static readonly ContextCallback _run = static running => ((RunningMethod<TMethod>)running!).Method!.MoveNext();
+        private static readonly ContextCallback _moveNextCallback = static box => ((StateMachineBox<TMethod>)box!).StateMachine!.MoveNext();
 
-        public TMethod? Method;
+        public TMethod? StateMachine;
 
-        public RunningMethod() => Resume = Run;
+        public StateMachineBox() => Resume = Run;
 
         public Action Resume { get; }
 
@@ -85,23 +85,23 @@ internal struct PooledTaskBuilder<T>
 
         protected override void OnResultConsumed()
         {
-            (Method, Context) = (default, null);
+            (StateMachine, Context) = (default, null);
             if (!IsVersionExhausted)
-                SharedPool<RunningMethod<TMethod>>.Return(this);
+                SharedPool<StateMachineBox<TMethod>>.Return(this);
         }
 
         private void Run()
         {
             if (Context is { } context)
-                ExecutionContext.Run(context, _run, this);
+                ExecutionContext.Run(context, _moveNextCallback, this);
             else
-                Method!.MoveNext();
+                StateMachine!.MoveNext();
         }
     }
 }
 
 /// <summary>The completion source of an async method.</summary>
-internal abstract class MethodTaskSource<T> : ReusableTaskSource<T>
+internal abstract class AsyncMethodTaskSource<T> : ReusableTaskSource<T>
 {
     public void Succeed(T result) => TrySucceed(result);
 

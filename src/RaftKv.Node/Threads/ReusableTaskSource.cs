@@ -16,11 +16,11 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     private const int Awaited = 1;
     private const int Completed = 2;
 
-    private static readonly Action<object?> _wake = static waiter => ((ManualResetEventSlim)waiter!).Set();
-    private static readonly SendOrPostCallback _continue = static source => ((ReusableTaskSource<T>)source!).Continue();
+    private static readonly Action<object?> _wakeWaiterCallback = static waiter => ((ManualResetEventSlim)waiter!).Set();
+    private static readonly SendOrPostCallback _continueCallback = static source => ((ReusableTaskSource<T>)source!).InvokeContinuation();
 
     private int _phase;
-    private int _isClaimed;
+    private int _isCompletionReserved;
     private T? _result;
     private ExceptionDispatchInfo? _failure;
 
@@ -39,7 +39,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     /// <summary>Completes with a result, unless already completed. The object may already be reused when this returns.</summary>
     protected bool TrySucceed(T result)
     {
-        if (!TryClaim())
+        if (!TryReserveCompletion())
             return false;
         _result = result;
         SignalCompletion();
@@ -49,7 +49,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     /// <summary>Completes with an exception, unless already completed. The object may already be reused when this returns.</summary>
     protected bool TryFail(Exception reason)
     {
-        if (!TryClaim())
+        if (!TryReserveCompletion())
             return false;
         _failure = ExceptionDispatchInfo.Capture(reason);
         SignalCompletion();
@@ -84,7 +84,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
         if (previousPhase == Awaited)
             throw new InvalidOperationException("A ValueTask was awaited twice concurrently. Await it once, or call AsTask.");
         if (previousPhase == Completed)
-            Schedule(canRunInline: false);
+            ScheduleContinuation(canRunInline: false);
     }
 
     public T GetResult(short token)
@@ -94,7 +94,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
             Wait(token);
         (T? result, ExceptionDispatchInfo? failure) = (_result, _failure);
         (_result, _failure, _continuation, _state, _scheduler, _executionContext) = (default, null, null, null, null, null);
-        (_phase, _isClaimed) = (Pending, 0);
+        (_phase, _isCompletionReserved) = (Pending, 0);
         Version++;
         OnResultConsumed();
         failure?.Throw();
@@ -113,34 +113,36 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     // Application continuations must not run on a marked thread; see InPlaceAwait.
     private static bool CanRunInline() => CurrentScheduler() is null && RuntimeHelpers.TryEnsureSufficientExecutionStack();
 
-    private bool TryClaim() => Interlocked.Exchange(ref _isClaimed, 1) == 0;
+    private bool TryReserveCompletion() => Interlocked.Exchange(ref _isCompletionReserved, 1) == 0;
 
     // After the exchange, the caller may take the result and reuse the object, so touch it only if a continuation was registered.
     private void SignalCompletion()
     {
         if (Interlocked.Exchange(ref _phase, Completed) == Awaited)
-            Schedule(CanRunInline());
+            ScheduleContinuation(CanRunInline());
     }
 
-    private void Schedule(bool canRunInline)
+    private void ScheduleContinuation(bool canRunInline)
     {
         // Run these inline, because they are not application code: one wakes a blocked thread, and the others complete a task that schedules its own.
-        if (_continuation == _wake || _continuation == AsTaskContinuation.OfValue<T>.Action || _continuation == AsTaskContinuation.Action)
-            Continue();
+        if (_continuation == _wakeWaiterCallback || _continuation == AsTaskContinuationDetector.ForResult<T>.Continuation
+            || _continuation == AsTaskContinuationDetector.Continuation)
+            InvokeContinuation();
         else if (_scheduler is SynchronizationContext context)
-            context.Post(_continue, this);
+            context.Post(_continueCallback, this);
         else if (_scheduler is TaskScheduler scheduler)
             Task.Factory.StartNew(
-                static source => ((ReusableTaskSource<T>)source!).Continue(), this, default, TaskCreationOptions.DenyChildAttach, scheduler);
+                static source => ((ReusableTaskSource<T>)source!).InvokeContinuation(), this, default, TaskCreationOptions.DenyChildAttach,
+                scheduler);
         else if (canRunInline)
-            Continue();
+            InvokeContinuation();
         else if (_executionContext is null)
             ThreadPool.UnsafeQueueUserWorkItem(_continuation!, _state, preferLocal: true);
         else
-            ThreadPool.UnsafeQueueUserWorkItem(static source => source.Continue(), this, preferLocal: true);
+            ThreadPool.UnsafeQueueUserWorkItem(static source => source.InvokeContinuation(), this, preferLocal: true);
     }
 
-    private void Continue()
+    private void InvokeContinuation()
     {
         (Action<object?> next, object? state) = (_continuation!, _state);
         if (_executionContext is { } context)
@@ -152,7 +154,7 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
     private void Wait(short token)
     {
         ManualResetEventSlim completed = new();
-        OnCompleted(_wake, completed, token, ValueTaskSourceOnCompletedFlags.None);
+        OnCompleted(_wakeWaiterCallback, completed, token, ValueTaskSourceOnCompletedFlags.None);
         completed.Wait();
     }
 

@@ -8,16 +8,16 @@ namespace RaftKv.Node.Threads;
 internal abstract class Scheduler : TimeProvider
 {
     /// <summary>How many jobs can run in parallel.</summary>
-    public abstract int Processors { get; }
+    public abstract int ProcessorCount { get; }
 
-    /// <summary>The synchronization context that <see cref="Enter"/> sets.</summary>
+    /// <summary>The synchronization context that <see cref="EnterContext"/> sets.</summary>
     protected abstract SynchronizationContext? Context { get; }
 
     /// <summary>Returns the scheduler behind a clock. For a clock that the application provides, that is the scheduler with real threads.</summary>
     public static Scheduler Of(TimeProvider time) => time switch
     {
         Scheduler scheduler => scheduler,
-        GuardedTimeProvider guarded => Of(guarded.Clock),
+        ExceptionCatchingTimeProvider guarded => Of(guarded.Clock),
         _ => ThreadScheduler.Instance,
     };
 
@@ -27,7 +27,7 @@ internal abstract class Scheduler : TimeProvider
     /// <param name="onError">Receives what a job throws.</param>
     public abstract Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError);
 
-    /// <summary>Starts a long job that may call <see cref="Block"/>.</summary>
+    /// <summary>Starts a long job that may call <see cref="BlockUntilCompleted"/>.</summary>
     public abstract Task RunAsync(Func<Task> job);
 
     /// <summary>
@@ -35,7 +35,7 @@ internal abstract class Scheduler : TimeProvider
     /// immediately, so a caller that needs the result must still await the task.
     /// </summary>
     /// <exception cref="OperationCanceledException">The token was cancelled. The task's own exception is not thrown.</exception>
-    public abstract void Block(Task task, CancellationToken cancellationToken = default);
+    public abstract void BlockUntilCompleted(Task task, CancellationToken cancellationToken = default);
 
     /// <summary>Queues a short job that belongs to no member, without the caller's execution context.</summary>
     public abstract void Post(Action job);
@@ -46,5 +46,5 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>
     /// Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="DedicatedThread"/>.
     /// </summary>
-    public DedicatedThread.Scope Enter() => new(Context);
+    public DedicatedThread.Scope EnterContext() => new(Context);
 }

@@ -12,11 +12,11 @@ internal sealed class ThreadScheduler : Scheduler
 
     public static ThreadScheduler Instance { get; } = new();
 
-    public override int Processors => Environment.ProcessorCount;
+    public override int ProcessorCount => Environment.ProcessorCount;
 
     public override long TimestampFrequency => ThreadTimeProvider.Instance.TimestampFrequency;
 
-    protected override SynchronizationContext Context => DedicatedThread.Marker;
+    protected override SynchronizationContext Context => DedicatedThread.MarkerContext;
 
     public override long GetTimestamp() => ThreadTimeProvider.Instance.GetTimestamp();
 
@@ -26,8 +26,8 @@ internal sealed class ThreadScheduler : Scheduler
     // The kind comes before the owner, because Linux shows only 15 characters of a thread's name.
     public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) => new WorkerPool(
         $"RaftKv {kind.ToString().ToLowerInvariant()} {owner}",
-        threadsMax: kind is ExecutorKind.Loop or ExecutorKind.Log ? 1 : Processors,
-        hasContext: kind == ExecutorKind.Work)
+        threadsMax: kind is ExecutorKind.Loop or ExecutorKind.Log ? 1 : ProcessorCount,
+        hasSyncContext: kind == ExecutorKind.Work)
     {
         OnError = onError,
         DetectsStalls = kind is ExecutorKind.Apply or ExecutorKind.Checkpoint or ExecutorKind.Work,
@@ -36,7 +36,7 @@ internal sealed class ThreadScheduler : Scheduler
     public override Task RunAsync(Func<Task> job) =>
         Task.Factory.StartNew(() => job().GetAwaiter().GetResult(), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    public override void Block(Task task, CancellationToken cancellationToken = default) => Task.WaitAny([task], cancellationToken);
+    public override void BlockUntilCompleted(Task task, CancellationToken cancellationToken = default) => Task.WaitAny([task], cancellationToken);
 
     public override void Post(Action job) => ThreadPool.UnsafeQueueUserWorkItem(static run => run(), job, preferLocal: false);
 

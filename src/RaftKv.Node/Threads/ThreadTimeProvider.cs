@@ -24,7 +24,7 @@ internal sealed class ThreadTimeProvider : TimeProvider
     public override long TimestampFrequency => ContinuousClock.Instance.TimestampFrequency;
 
     /// <summary>Returns the given clock, or this one instead of the system clock.</summary>
-    public static TimeProvider For(TimeProvider clock) => clock == System ? Instance : clock;
+    public static TimeProvider ReplaceIfSystem(TimeProvider clock) => clock == System ? Instance : clock;
 
     public override long GetTimestamp() => ContinuousClock.Instance.GetTimestamp();
 
@@ -35,7 +35,7 @@ internal sealed class ThreadTimeProvider : TimeProvider
         return timer;
     }
 
-    private void Set(ThreadTimer timer, TimeSpan dueTime, TimeSpan period)
+    private void ScheduleTimer(ThreadTimer timer, TimeSpan dueTime, TimeSpan period)
     {
         lock (_gate)
         {
@@ -61,7 +61,7 @@ internal sealed class ThreadTimeProvider : TimeProvider
         {
             lock (_gate)
             {
-                while (!FindDue())
+                while (!CollectDueTimers())
                     Wait();
             }
             foreach (ThreadTimer timer in _due)
@@ -79,7 +79,7 @@ internal sealed class ThreadTimeProvider : TimeProvider
     }
 
     // There are only a few timers per connection, and they change often, so scanning them is cheaper than keeping them sorted.
-    private bool FindDue()
+    private bool CollectDueTimers()
     {
         long now = GetTimestamp();
         _wakesAt = long.MaxValue;
@@ -119,17 +119,17 @@ internal sealed class ThreadTimeProvider : TimeProvider
             }
             catch (Exception unexpected)
             {
-                UnhandledErrors.Report(unexpected, owner: null);
+                UnhandledErrorReporter.Report(unexpected, handler: null);
             }
         }
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
-            time.Set(this, dueTime, period);
+            time.ScheduleTimer(this, dueTime, period);
             return true;
         }
 
-        public void Dispose() => time.Set(this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        public void Dispose() => time.ScheduleTimer(this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
 
         public ValueTask DisposeAsync()
         {

@@ -7,10 +7,10 @@ namespace RaftKv.Node.Threads;
 /// The work may pause (<see cref="Executor.PauseAsync"/>); later items wait for it. The first exception ends the queue permanently, and items that
 /// are queued afterwards are dropped.
 /// </remarks>
-internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work, Action<Exception> onError) : IPoolWork, IInlineWork
+internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work, Action<Exception> onError) : IPoolWorkItem, IInlinableWorkItem
 {
     private readonly Lock _lock = new();
-    private readonly TaskCompletionSource _ended = new();
+    private readonly TaskCompletionSource _completion = new();
     private List<T> _queued = [];
     private List<T> _batch = [];
     private bool _scheduled;
@@ -30,7 +30,7 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     }
 
     /// <summary>Completes when the queue has stopped or failed, and no work is running.</summary>
-    public Task Ended => _ended.Task;
+    public Task Completion => _completion.Task;
 
     /// <summary>The number of queued items.</summary>
     public int QueueLength
@@ -44,12 +44,12 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
 
     public void Add(T item)
     {
-        if (Enqueue(item))
+        if (EnqueueWithoutScheduling(item))
             Schedule();
     }
 
     /// <summary>Queues an item without scheduling a thread. If it returns true, the caller must call <see cref="Schedule"/>.</summary>
-    public bool Enqueue(T item)
+    public bool EnqueueWithoutScheduling(T item)
     {
         lock (_lock)
         {
@@ -75,13 +75,13 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
         {
             _stopping = true;
             if (_scheduled)
-                return _ended.Task;
+                return _completion.Task;
         }
-        _ended.TrySetResult();
-        return _ended.Task;
+        _completion.TrySetResult();
+        return _completion.Task;
     }
 
-    void IPoolWork.Run() => _ = RunAsync(int.MaxValue);
+    void IPoolWorkItem.Run() => _ = RunAsync(int.MaxValue);
 
     private async Task RunAsync(int itemsMax)
     {
@@ -105,8 +105,8 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
                 _stopping = true;
                 _queued.Clear();
             }
-            UnhandledErrors.Report(e, onError);
-            _ended.TrySetResult();
+            UnhandledErrorReporter.Report(e, onError);
+            _completion.TrySetResult();
         }
     }
 
@@ -120,7 +120,7 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
             if (!_stopping)
                 return false;
         }
-        _ended.TrySetResult();
+        _completion.TrySetResult();
         return false;
     }
 }

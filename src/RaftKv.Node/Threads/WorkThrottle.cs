@@ -10,26 +10,26 @@ namespace RaftKv.Node.Threads;
 internal sealed class WorkThrottle(TimeProvider time, Action<TimeSpan> sleep, int processors)
 {
     // A step writes at most a few MiB. A disk that is not saturated finishes it within this time.
-    private static readonly TimeSpan QuickStep = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan UnthrottledStepDuration = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan SleepMin = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan SleepMax = TimeSpan.FromMilliseconds(20);
 
-    private long _steppedAt = time.GetTimestamp();
-    private long _progressAt = time.GetTimestamp();
+    private long _lastStepAt = time.GetTimestamp();
+    private long _lastProgressAt = time.GetTimestamp();
     private TimeSpan _pendingSleep;
 
     /// <summary>The time since the last step or other progress.</summary>
-    public TimeSpan TimeSinceProgress => TimeSpan.FromTicks(Math.Max(0, time.GetElapsedTime(Volatile.Read(ref _progressAt)).Ticks));
+    public TimeSpan TimeSinceProgress => TimeSpan.FromTicks(Math.Max(0, time.GetElapsedTime(Volatile.Read(ref _lastProgressAt)).Ticks));
 
     /// <summary>Records progress without pausing. Any thread may call it.</summary>
-    /// <param name="inTransit">For how long the progress is assumed to continue.</param>
-    public void RecordProgress(TimeSpan inTransit = default) =>
-        Volatile.Write(ref _progressAt, time.GetTimestamp() + (long)(inTransit.TotalSeconds * time.TimestampFrequency));
+    /// <param name="assumedDuration">For how long the progress is assumed to continue.</param>
+    public void RecordProgress(TimeSpan assumedDuration = default) =>
+        Volatile.Write(ref _lastProgressAt, time.GetTimestamp() + (long)(assumedDuration.TotalSeconds * time.TimestampFrequency));
 
-    public void Step()
+    public void ThrottleAfterStep()
     {
         long now = time.GetTimestamp();
-        _pendingSleep += Clamp(time.GetElapsedTime(_steppedAt, now) - (processors > 1 ? QuickStep : TimeSpan.Zero));
+        _pendingSleep += Clamp(time.GetElapsedTime(_lastStepAt, now) - (processors > 1 ? UnthrottledStepDuration : TimeSpan.Zero));
         if (_pendingSleep >= SleepMin)
         {
             // Timers can be coarse (15.6 ms on Windows). Time that is overslept is deducted from the next pause.
@@ -38,7 +38,7 @@ internal sealed class WorkThrottle(TimeProvider time, Action<TimeSpan> sleep, in
             _pendingSleep = -Clamp(time.GetElapsedTime(now, wokeAt) - Clamp(_pendingSleep));
             now = wokeAt;
         }
-        _steppedAt = now;
+        _lastStepAt = now;
         RecordProgress();
     }
 

@@ -9,20 +9,20 @@ internal sealed class WorkerPool : Executor
     // How many extra threads may be started for stuck jobs before other jobs have to wait.
     private const int ExtraThreadsMax = 256;
 
-    private static readonly TimeSpan StuckTime = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan StallCheckInterval = TimeSpan.FromMilliseconds(1);
 
     private readonly string _name;
     private readonly int _threadsMax;
     private readonly Lock _lock = new();
-    private readonly Queue<Job> _ready = new();
+    private readonly Queue<Job> _queuedJobs = new();
     private readonly TaskCompletionSource _ended = new();
 
     // One signal per idle thread. It is set outside the lock, because the woken thread takes the lock next.
-    private readonly Stack<AutoResetSignal> _idle = new();
-    private int _threads;
+    private readonly Stack<AutoResetSignal> _idleThreadSignals = new();
+    private int _threadCount;
     private bool _stopping;
 
-    // Whether a thread has taken a job since the last call to Relieve.
+    // Whether a thread has taken a job since the last call to AddThreadIfBlocked.
     private bool _hasTakenJob;
 
     // Threads that were started or woken, and have not looked for a job yet. While there is one, jobs wait for the CPU and not for a thread.
@@ -32,13 +32,13 @@ internal sealed class WorkerPool : Executor
     /// <summary>Creates a pool. Its threads start on demand.</summary>
     /// <param name="name">The name of its threads.</param>
     /// <param name="threadsMax">The usual number of threads.</param>
-    /// <param name="hasContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this pool.</param>
-    public WorkerPool(string name, int threadsMax, bool hasContext = false)
-        : base(hasContext) => (_name, _threadsMax) = (name, threadsMax);
+    /// <param name="hasSyncContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this pool.</param>
+    public WorkerPool(string name, int threadsMax, bool hasSyncContext = false)
+        : base(hasSyncContext) => (_name, _threadsMax) = (name, threadsMax);
 
     /// <summary>How many idle threads are kept.</summary>
     /// <value>Default all.</value>
-    public int IdleMax { get; set; } = int.MaxValue;
+    public int IdleThreadsMax { get; set; } = int.MaxValue;
 
     /// <summary>Receives exceptions from jobs. The thread then continues with the next job.</summary>
     public Action<Exception>? OnError { get; init; }
@@ -49,21 +49,21 @@ internal sealed class WorkerPool : Executor
     /// </summary>
     public bool DetectsStalls { get; init; }
 
-    public override int QueueLength => _ready.Count;
+    public override int QueueLength => _queuedJobs.Count;
 
     protected override void Add(Job job)
     {
         AutoResetSignal? idle;
         lock (_lock)
         {
-            _ready.Enqueue(job);
-            if (_idle.TryPop(out idle))
+            _queuedJobs.Enqueue(job);
+            if (_idleThreadSignals.TryPop(out idle))
                 _wakingThreads++;
-            else if (_threads < _threadsMax)
+            else if (_threadCount < _threadsMax)
                 StartThread();
             else if (DetectsStalls)
                 _stallTimer ??= ThreadTimeProvider.Instance.CreateTimer(
-                    static pool => ((WorkerPool)pool!).AddThreadIfBlocked(), this, StuckTime, StuckTime);
+                    static pool => ((WorkerPool)pool!).AddThreadIfBlocked(), this, StallCheckInterval, StallCheckInterval);
         }
         idle?.Set();
     }
@@ -73,10 +73,10 @@ internal sealed class WorkerPool : Executor
     {
         lock (_lock)
         {
-            if (!_hasTakenJob && _wakingThreads == 0 && _ready.Count > 0 && _threads < _threadsMax + ExtraThreadsMax)
+            if (!_hasTakenJob && _wakingThreads == 0 && _queuedJobs.Count > 0 && _threadCount < _threadsMax + ExtraThreadsMax)
                 StartThread();
             _hasTakenJob = false;
-            if (_ready.Count == 0)
+            if (_queuedJobs.Count == 0)
                 Interlocked.Exchange(ref _stallTimer, null)?.Dispose();
         }
     }
@@ -86,10 +86,10 @@ internal sealed class WorkerPool : Executor
         lock (_lock)
         {
             _stopping = true;
-            _wakingThreads += _idle.Count;
-            while (_idle.TryPop(out AutoResetSignal? idle))
+            _wakingThreads += _idleThreadSignals.Count;
+            while (_idleThreadSignals.TryPop(out AutoResetSignal? idle))
                 idle.Set();
-            if (_threads > 0)
+            if (_threadCount > 0)
                 return _ended.Task;
         }
         _ended.TrySetResult();
@@ -99,7 +99,7 @@ internal sealed class WorkerPool : Executor
     private void StartThread()
     {
         DedicatedThread.Start(_name, Run);
-        _threads++;
+        _threadCount++;
         _wakingThreads++;
     }
 
@@ -107,8 +107,8 @@ internal sealed class WorkerPool : Executor
     {
         if (SyncContext is not null)
             SynchronizationContext.SetSynchronizationContext(SyncContext);
-        AutoResetSignal wake = new();
-        for (bool isNew = true; Take(wake, isNew) is { } work; isNew = false)
+        AutoResetSignal wakeSignal = new();
+        for (bool isNew = true; WaitForJob(wakeSignal, isNew) is { } work; isNew = false)
         {
             try
             {
@@ -116,34 +116,34 @@ internal sealed class WorkerPool : Executor
             }
             catch (Exception unexpected)
             {
-                UnhandledErrors.Report(unexpected, OnError);
+                UnhandledErrorReporter.Report(unexpected, OnError);
             }
         }
     }
 
     // Returns null if the thread should exit.
-    private Job? Take(AutoResetSignal wake, bool isWaking)
+    private Job? WaitForJob(AutoResetSignal wakeSignal, bool isWaking)
     {
         for (; ; isWaking = true)
         {
             lock (_lock)
             {
                 _wakingThreads -= isWaking ? 1 : 0;
-                if (_ready.TryDequeue(out Job work))
+                if (_queuedJobs.TryDequeue(out Job work))
                 {
                     _hasTakenJob = true;
                     return work;
                 }
                 // An extra thread stays while others are stuck, so that the next job does not wait for a new one.
-                if (_stopping || _idle.Count >= Math.Min(_threadsMax, IdleMax))
+                if (_stopping || _idleThreadSignals.Count >= Math.Min(_threadsMax, IdleThreadsMax))
                 {
-                    if (--_threads > 0 || !_stopping)
+                    if (--_threadCount > 0 || !_stopping)
                         return null;
                     break;
                 }
-                _idle.Push(wake);
+                _idleThreadSignals.Push(wakeSignal);
             }
-            wake.Wait();
+            wakeSignal.Wait();
         }
         _ended.TrySetResult();
         return null;

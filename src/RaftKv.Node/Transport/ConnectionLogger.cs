@@ -5,15 +5,15 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Logs connection events, each distinct line at most once per <see cref="Interval"/>. Members and unknown clients that reconnect several times a
-/// second would otherwise flood the log. The number of suppressed lines is logged at the end of each interval.
+/// Logs connection events, each distinct line at most once per <see cref="SuppressionInterval"/>. Members and unknown clients that reconnect several
+/// times a second would otherwise flood the log. The number of suppressed lines is logged at the end of each interval.
 /// </summary>
 internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider time) : IDisposable
 {
-    public static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan SuppressionInterval = TimeSpan.FromMinutes(1);
 
     // Beyond this many distinct lines, all others share one, which bounds the memory that clients with changing addresses can use.
-    private const int LinesMax = 256;
+    private const int DistinctLinesMax = 256;
 
     private const string OverflowLine = "it closed connections from many other addresses";
 
@@ -24,14 +24,14 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
 
     public void PeerConnected(NodeId peer, EndPoint address)
     {
-        string addressText = MemberEndPoint.Text(address);
+        string addressText = MemberEndPoint.ToText(address);
         if (ShouldLog($"it sends to member {peer} at {addressText}"))
             NodeLog.PeerConnected(logger, self, peer, addressText);
     }
 
     public void PeerLost(NodeId peer, EndPoint address, string reason)
     {
-        string addressText = MemberEndPoint.Text(address);
+        string addressText = MemberEndPoint.ToText(address);
         if (ShouldLog($"it cannot send to member {peer} at {addressText}: {reason}"))
             NodeLog.PeerLost(logger, self, peer, addressText, reason);
     }
@@ -67,11 +67,11 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
     {
         lock (_lock)
         {
-            if (!_lines.ContainsKey(line) && _lines.Count >= LinesMax)
+            if (!_lines.ContainsKey(line) && _lines.Count >= DistinctLinesMax)
                 line = OverflowLine;
             long now = time.GetTimestamp();
             if (!_lines.TryGetValue(line, out (long ReportedAt, int Omitted) known)
-                || (known.Omitted == 0 && time.GetElapsedTime(known.ReportedAt, now) >= Interval))
+                || (known.Omitted == 0 && time.GetElapsedTime(known.ReportedAt, now) >= SuppressionInterval))
             {
                 _lines[line] = (now, 0);
                 return true;
@@ -80,7 +80,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
             if (!_isDisposed)
             {
                 _timer ??= time.CreateTimer(
-                    static journal => ((ConnectionLogger)journal!).LogSuppressedCounts(), this, Interval, Timeout.InfiniteTimeSpan);
+                    static state => ((ConnectionLogger)state!).LogSuppressedCounts(), this, SuppressionInterval, Timeout.InfiniteTimeSpan);
             }
             return false;
         }
@@ -102,7 +102,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
                 _lines[line] = (time.GetTimestamp(), 0);
         }
         foreach ((string line, (_, int suppressed)) in repeated)
-            NodeLog.ConnectionRepeated(logger, self, line, suppressed, (int)Interval.TotalSeconds);
+            NodeLog.ConnectionRepeated(logger, self, line, suppressed, (int)SuppressionInterval.TotalSeconds);
     }
 
     /// <summary>Strips the port from an address. Each connection uses a new port, so lines with ports would never be recognized as repeats.</summary>

@@ -21,12 +21,12 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
 
     // A copy of the token, which stays usable after its source is disposed of.
-    private readonly CancellationToken _stopped;
-    private readonly SnapshotServer _snapshots;
-    private readonly SnapshotFetches _fetches;
+    private readonly CancellationToken _stoppingToken;
+    private readonly SnapshotServer _snapshotServer;
+    private readonly SnapshotFetchManager _fetches;
     private readonly ConnectionAcceptor _acceptor;
-    private readonly Connector _connector;
-    private readonly QueueBudget _queueBudget;
+    private readonly PeerConnector _connector;
+    private readonly SendQueueMemoryLimiter _queueBudget;
     private readonly WorkerPool _threads;
 
     // Held only to replace the senders. Readers use the current list without locking.
@@ -45,39 +45,39 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(receiver);
-        ArgumentOutOfRangeException.ThrowIfLessThan(options.SilenceTimeout, 2 * ConnectionStream.WaitMax);
+        ArgumentOutOfRangeException.ThrowIfLessThan(options.SilenceTimeout, 2 * ConnectionStream.PollTimeout);
         _options = options;
         _receiver = receiver;
-        _stopped = _stopping.Token;
+        _stoppingToken = _stopping.Token;
         _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.Self} net", int.MaxValue)
         {
-            IdleMax = IdleThreadsMax,
-            OnError = options.Failed,
+            IdleThreadsMax = IdleThreadsMax,
+            OnError = options.OnUnhandledError,
         };
-        _queueBudget = new QueueBudget(options.QueueBytesMax);
-        _snapshots = new SnapshotServer(options);
-        _connector = new Connector(options, () => _ownAddress);
-        _fetches = new SnapshotFetches(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.Address);
-        DuplicateMemberCheck duplicateCheck = new(
-            options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.Address, sender.PeerProcessId) : null);
-        Probes = new DiscoveryProbes(options, _connector);
-        ConnectionServer server = new(options, receiver, _snapshots, Probes, peer => _senders.GetValueOrDefault(peer));
+        _queueBudget = new SendQueueMemoryLimiter(options.QueueBytesMax);
+        _snapshotServer = new SnapshotServer(options);
+        _connector = new PeerConnector(options, () => _ownAddress);
+        _fetches = new SnapshotFetchManager(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.Address);
+        DuplicateMemberDetector duplicateCheck = new(
+            options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.Address, sender.PeerProcessInstanceId) : null);
+        Probes = new DiscoveryProbeProtocol(options, _connector);
+        InboundConnectionRouter server = new(options, receiver, _snapshotServer, Probes, peer => _senders.GetValueOrDefault(peer));
         _acceptor = new ConnectionAcceptor(options, _threads, receiver, server, duplicateCheck, IsPeer);
         UpdatePeers(options.Peers);
-        if (options.Register is { } register)
-            register.Changed = ResendIdentity;
+        if (options.IdentityTracker is { } identityTracker)
+            identityTracker.OnIdentityChanged = ResendIdentity;
     }
 
     /// <summary>The size of the messages that are queued for all peers, in bytes.</summary>
-    public long QueuedBytes => _queueBudget.Used;
+    public long QueuedBytes => _queueBudget.UsedBytes;
 
     /// <summary>Sends and serves discovery probes.</summary>
-    internal DiscoveryProbes Probes { get; }
+    internal DiscoveryProbeProtocol Probes { get; }
 
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
-    internal string Outages() => string.Join(' ', _senders.Where(pair => pair.Value.Outage is not null)
-        .Select(pair => $"Member {pair.Key} at {MemberEndPoint.Text(pair.Value.Address)} cannot be reached: "
-            + $"{pair.Value.Outage?.TrimEnd('.')}."));
+    internal string DescribeUnreachablePeers() => string.Join(' ', _senders.Where(pair => pair.Value.UnreachableReason is not null)
+        .Select(pair => $"Member {pair.Key} at {MemberEndPoint.ToText(pair.Value.Address)} cannot be reached: "
+            + $"{pair.Value.UnreachableReason?.TrimEnd('.')}."));
 
     /// <summary>Starts to accept and open connections. Call it once.</summary>
     /// <exception cref="InvalidOperationException"><see cref="TcpTransportOptions.Listener"/> is not bound to an address.</exception>
@@ -92,7 +92,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         lock (_lock)
         {
             _started = true;
-            _threads.Add(() => _acceptor.Run(_stopped));
+            _threads.Add(() => _acceptor.Run(_stoppingToken));
             if (_options.Certificates is { } certificates)
                 _threads.Add(() => MonitorCertificates(certificates));
             StartSenders();
@@ -180,11 +180,11 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                     continue;
                 }
                 bool isUnchanged = current.TryGetValue(peer, out PeerSender? sender) && sender.Address.Equals(address);
-                next.Add(peer, isUnchanged ? sender! : MakeSender(peer, address, sender?.Inbound ?? new InboundPeer()));
+                next.Add(peer, isUnchanged ? sender! : MakeSender(peer, address, sender?.Inbound ?? new InboundConnectionTracker()));
             }
             _senders = next;
             _queueBudget.SetPeerCount(next.Count);
-            GatherFormats();
+            RefreshPeerFormats();
             foreach (PeerSender sender in current.Values.Except(next.Values))
                 sender.Dispose();
             StartSenders();
@@ -203,12 +203,12 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     public void StopFetching(GroupId group) => _fetches.Stop(group);
 
     /// <summary>Keeps connections open to these peers only. Others are connected while there is something to send to them.</summary>
-    internal void KeepConnected(IReadOnlyCollection<NodeId> peers)
+    internal void SetPermanentPeers(IReadOnlyCollection<NodeId> peers)
     {
         lock (_lock)
         {
             _permanentPeers = peers;
-            _threads.IdleMax = peers.Count == 0 ? 1 : IdleThreadsMax;
+            _threads.IdleThreadsMax = peers.Count == 0 ? 1 : IdleThreadsMax;
             StartSenders();
         }
     }
@@ -220,7 +220,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         TaskCompletionSource<MembershipCallResult> reply = new();
         _threads.Add(() =>
         {
-            using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(_stopped, token);
+            using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(_stoppingToken, token);
             reply.SetResult(new MembershipClient(_connector).Send(member, address, request, linked.Token));
         });
         return reply.Task;
@@ -243,8 +243,8 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         foreach (PeerSender sender in _senders.Values)
             sender.Dispose();
         await _threads.StopAsync().InPlace();
-        _snapshots.Dispose();
-        _options.Journal.Dispose();
+        _snapshotServer.Dispose();
+        _options.ConnectionLog.Dispose();
         _stopping.Dispose();
     }
 
@@ -254,11 +254,12 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private void MonitorCertificates(ICertificateSource source)
     {
         string? failure = null;
-        while (!_stopped.IsCancellationRequested)
+        while (!_stoppingToken.IsCancellationRequested)
         {
             try
             {
-                _options.CertificateMonitor.Check(source.Current().TrustedRoots, source.CurrentForDialing().TrustedRoots, source.Policy);
+                _options.CertificateMonitor.CloseUntrustedConnections(
+                    source.Current().TrustedRoots, source.CurrentForDialing().TrustedRoots, source.Policy);
                 failure = null;
             }
             catch (Exception e)
@@ -268,7 +269,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                     NodeLog.CertificatesKept(_options.Logger, e.Message);
                 failure = e.Message;
             }
-            Pause.For(CertificateMonitor.Interval, _options.Clock, _stopped);
+            InterruptibleDelay.Wait(CertificateMonitor.Interval, _options.Clock, _stoppingToken);
         }
     }
 
@@ -287,15 +288,15 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             sender.ResendIdentity();
     }
 
-    private PeerSender MakeSender(NodeId peer, EndPoint address, InboundPeer inbound) =>
+    private PeerSender MakeSender(NodeId peer, EndPoint address, InboundConnectionTracker inbound) =>
         new(_options, peer, address, _connector, _queueBudget, _receiver, _threads)
         {
             Inbound = inbound,
-            FormatsChanged = GatherFormats,
+            FormatsChanged = RefreshPeerFormats,
             Reconnected = () => _acceptor.CloseIdle(peer),
         };
 
-    private void GatherFormats()
+    private void RefreshPeerFormats()
     {
         lock (_lock)
         {

@@ -12,7 +12,7 @@ public sealed class TcpTransportOptions
 {
     internal static readonly TimeSpan SilenceTimeoutDefault = TimeSpan.FromSeconds(2);
 
-    private ConnectionLogger? _journal;
+    private ConnectionLogger? _connectionLog;
 
     /// <summary>This member's ID.</summary>
     public required NodeId Self { get; init; }
@@ -33,7 +33,7 @@ public sealed class TcpTransportOptions
 
     /// <summary>The optional protocol features that this member offers.</summary>
     /// <value>Default: all that the build supports.</value>
-    internal byte Features { get; init; } = WireFormat.FeaturesKnown;
+    internal byte Features { get; init; } = WireFormat.SupportedFeatures;
 
     /// <summary>Whether this member serves reads under a leader lease. The setting is sent to its peers.</summary>
     internal bool LeaseReads { get; init; }
@@ -50,16 +50,16 @@ public sealed class TcpTransportOptions
     public string? PreviousSharedSecret { get; init; }
 
     /// <summary>Whether the secret enables TLS when there are no certificates. Connections without TLS are then rejected.</summary>
-    internal bool EncryptsBySecret { get; init; }
+    internal bool RequiresSelfSignedTls { get; init; }
 
     /// <summary>Additional sockets that are already listening. The transport closes them.</summary>
-    internal IReadOnlyList<Socket> OtherListeners { get; init; } = [];
+    internal IReadOnlyList<Socket> AdditionalListeners { get; init; } = [];
 
     /// <summary>Provides the connections instead of sockets. <see cref="Listener"/> is then null.</summary>
-    internal IConnectionProvider? Connections { get; init; }
+    internal IConnectionProvider? ConnectionProvider { get; init; }
 
     /// <summary>All sockets that the transport listens on.</summary>
-    internal IReadOnlyList<Socket> Listeners => Listener is null ? [] : [Listener, .. OtherListeners];
+    internal IReadOnlyList<Socket> Listeners => Listener is null ? [] : [Listener, .. AdditionalListeners];
 
     /// <summary>The port of <see cref="Listener"/>; 0 without one.</summary>
     internal int Port => (Listener?.LocalEndPoint as IPEndPoint)?.Port ?? 0;
@@ -76,28 +76,29 @@ public sealed class TcpTransportOptions
 
     /// <summary>Handles membership requests from other nodes.</summary>
     /// <value>Default null: such requests are rejected.</value>
-    internal IMembershipHandler? Membership { get; init; }
+    internal IMembershipHandler? MembershipHandler { get; init; }
 
     /// <summary>Returns the current handler for operators.</summary>
     /// <value>Default null: operators are rejected.</value>
-    internal Func<OperatorHandler?>? Operators { get; init; }
+    internal Func<OperatorHandler?>? GetOperatorHandler { get; init; }
 
     /// <summary>
     /// Responds to discovery probes. Set if and only if membership is automatic. Member IDs are then generated, so certificates need not name a
     /// specific one.
     /// </summary>
     /// <value>Default null: probes are rejected.</value>
-    internal IProbeReceiver? Discovery { get; init; }
+    internal IDiscoveryProbeHandler? DiscoveryHandler { get; init; }
 
     /// <summary>The address that this node advertises in probes. If empty, each connection's local address is used.</summary>
     internal string Address { get; init; } = "";
 
     /// <summary>Checks whether other members' directories belong to this member's cluster.</summary>
     /// <value>Default null: no statement is sent or checked.</value>
-    internal IMemberRegister? Register { get; init; }
+    internal IClusterIdentityTracker? IdentityTracker { get; init; }
 
-    /// <inheritdoc cref="Transport.LegacyProofPolicy"/>
-    internal LegacyProofPolicy LegacyProofPolicy => LazyInitializer.EnsureInitialized(ref field, () => new LegacyProofPolicy(Clock));
+    /// <inheritdoc cref="Transport.LegacyAuthenticationPolicy"/>
+    internal LegacyAuthenticationPolicy LegacyAuthentication =>
+        LazyInitializer.EnsureInitialized(ref field, () => new LegacyAuthenticationPolicy(Clock));
 
     /// <summary>The total size of queued messages. Each peer has an equal share.</summary>
     /// <value>
@@ -107,7 +108,7 @@ public sealed class TcpTransportOptions
 
     /// <summary>The maximum size of a frame's body. It must fit the largest message.</summary>
     /// <value>Bytes; default 68 MiB, which fits the largest payload. A peer that announces more is disconnected.</value>
-    public int BodyBytesMax { get; init; } = Command.PayloadBytesLimit + 4 * 1024 * 1024;
+    public int BodyBytesMax { get; init; } = Command.ConfigurablePayloadBytesMax + 4 * 1024 * 1024;
 
     /// <summary>Frames of messages with bodies at least this long are compressed by LZ4, where that saves an eighth.</summary>
     /// <value>Bytes; default 64 KiB; <see cref="int.MaxValue"/> for never. Too small: time is spent where little is saved.</value>
@@ -118,17 +119,17 @@ public sealed class TcpTransportOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>The clock to use. Its timers must not depend on the thread pool.</summary>
-    internal TimeProvider Clock => ThreadTimeProvider.For(Time);
+    internal TimeProvider Clock => ThreadTimeProvider.ReplaceIfSystem(Time);
 
     /// <summary>Receives unhandled exceptions from the transport's threads.</summary>
-    internal Action<Exception>? Failed { get; init; }
+    internal Action<Exception>? OnUnhandledError { get; init; }
 
     /// <summary>The logger.</summary>
     /// <value>Default: nothing is logged.</value>
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
     /// <summary>The rate-limited log of connection events.</summary>
-    internal ConnectionLogger Journal => LazyInitializer.EnsureInitialized(ref _journal, () => new ConnectionLogger(Logger, Self, Time));
+    internal ConnectionLogger ConnectionLog => LazyInitializer.EnsureInitialized(ref _connectionLog, () => new ConnectionLogger(Logger, Self, Time));
 
     /// <summary>The open connections that were admitted by a certificate.</summary>
     internal CertificateMonitor CertificateMonitor { get; } = new();

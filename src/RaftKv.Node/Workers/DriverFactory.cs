@@ -6,7 +6,7 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Creates a group's drivers from its log and state machine: one at startup, and a new one after each repair or rebuild.</summary>
 internal sealed class DriverFactory(
-    GroupId id, RaftNodeOptions options, HostParts host, EntryStore store, GroupMachine machine, ILogSink log, StatusPublisher publisher)
+    GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore store, StateMachineRunner machine, ILogSink log, StatusPublisher publisher)
 {
     private static readonly long InflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
 
@@ -21,20 +21,22 @@ internal sealed class DriverFactory(
     /// <inheritdoc cref="NodeDriverOptions.ErasedThrough"/>
     public required Func<LogIndex> ErasedThrough { get; init; }
 
-    /// <inheritdoc cref="NodeDriverOptions.RecordRemoval"/>
-    public Func<NodeId, string?, int, byte[]?>? RecordRemoval { get; init; }
+    /// <inheritdoc cref="NodeDriverOptions.CreateMemberRemovalCommand"/>
+    public Func<NodeId, string?, int, byte[]?>? CreateMemberRemovalCommand { get; init; }
 
     /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
-    public NodeDriver Open()
+    public NodeDriver CreateDriver()
     {
-        GroupDamage damage = store.Repair.Examine(options.NodeId, machine.Durable);
+        GroupDamage damage = store.Repair.Examine(options.NodeId, machine.DurablePosition);
         bool isIntact = damage.IsNone && !store.Replacement.IsDistrusted;
-        RaftRestore restored = isIntact ? store.Restore(options.NodeId, machine.Applied) : store.Repair.RestoreMeanwhile(machine.Applied);
+        RaftRestore restored = isIntact
+            ? store.Restore(options.NodeId, machine.InitialPosition)
+            : store.Repair.RestoreMeanwhile(machine.InitialPosition);
         // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
         long session = host.Scheduler.NextRandom();
         machine.Applier.Begin(session, restored);
         long incarnation = Incarnation = store.Incarnation(host.Incarnation);
-        RaftCore core = new(CoreOptions(session, incarnation), restored, _random);
+        RaftCore core = new(CreateCoreOptions(session, incarnation), restored, _random);
         NodeDriverOptions driverOptions = new()
         {
             Self = options.NodeId,
@@ -43,33 +45,33 @@ internal sealed class DriverFactory(
             Damage = damage,
             IsDistrusted = store.Replacement.IsDistrusted,
             Rebuilds = store.Replacement.Rebuilds,
-            AttestationTicks = machine.IsAttested ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
+            AttestationTicks = machine.SupportsAttestation ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
             ElectionTicks = options.ElectionTicks,
             HeartbeatTicks = options.HeartbeatTicks,
-            ReplaceVoterTicks = SilenceTicks(options.ReplaceVoterAfter),
-            RemoveMemberTicks = SilenceTicks(options.RemoveMemberAfter),
+            ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
+            RemoveMemberTicks = ToUnreachableTimeoutTicks(options.RemoveMemberAfter),
             AdmittedAt = store.AdmittedAt(options.NodeId),
-            IsRemoved = options.AutomaticVoters == 0 && store.Repair.IsRemoved(options.NodeId, machine.Applied),
+            IsRemoved = options.AutomaticVoters == 0 && store.Repair.IsRemoved(options.NodeId, machine.InitialPosition),
             Voters = options.AutomaticVoters,
             CampaignsAtStartup = options.AutomaticVoters > 0 && options.ElectionDelayTicks == 0,
             Zone = options.Zone,
-            Ordinal = options.UsesDiscovery ? HostOrdinal.Of(Environment.MachineName) : options.Ordinal,
+            Ordinal = options.UsesDiscovery ? PodOrdinalParser.Parse(Environment.MachineName) : options.Ordinal,
             MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
-            MembersCommitted = configuration => host.Register.Commit(id, configuration, incarnation),
-            Outages = () => publisher.Explain(host.Outages()),
-            TakeMembersWithData = () => host.Register.TakeHolders(id),
-            IsResponseDue = host.Register.IsResponseDue,
+            MembersCommitted = configuration => host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation),
+            Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
+            TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
+            IsAwaitingResponse = host.IdentityTracker.IsAwaitingResponse,
             Session = session,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
             StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),
-            MachineDurable = machine.Durable,
+            MachineDurable = machine.DurablePosition,
             GivesState = machine.SupportsSnapshots,
             LogBytesKeptMax = options.LogBytesKeptMax,
             ReleaseEntriesMin = options.ReleaseEntriesMin,
-            StateDamage = () => machine.Damage,
+            GetStateDamage = () => machine.Damage,
             IsApplyHalted = () => machine.IsHalted,
             ErasedThrough = ErasedThrough,
-            RecordRemoval = RecordRemoval,
+            CreateMemberRemovalCommand = CreateMemberRemovalCommand,
             IsLowOnSpace = () => host.Log.IsLowOnSpace || host.Compactor?.IsBlockedBy(id) == true,
             LogBytesKeptWhenLow = options.LogSegmentBytes / 2,
             IsShortOfSpace = () => !host.Log.HasRoom || machine.DiskSpace is { IsLow: true },
@@ -80,9 +82,9 @@ internal sealed class DriverFactory(
     }
 
     // At least two election timeouts, because a shorter outage may be only a process pause.
-    private long SilenceTicks(TimeSpan time) => Math.Max((long)Math.Ceiling(time / options.TickInterval), 2L * options.ElectionTicks);
+    private long ToUnreachableTimeoutTicks(TimeSpan time) => Math.Max((long)Math.Ceiling(time / options.TickInterval), 2L * options.ElectionTicks);
 
-    private RaftOptions CoreOptions(long session, long incarnation) => new()
+    private RaftOptions CreateCoreOptions(long session, long incarnation) => new()
     {
         Self = options.NodeId,
         Group = id,
@@ -96,10 +98,10 @@ internal sealed class DriverFactory(
         Formats = options.Formats,
         RaisesFormat = options.ActivatesFormats,
         QuiesceTicks = options.QuiesceTicks,
-        EntryBytesMax = Command.PayloadBytesLimit + CommandEnvelope.HeaderBytes,
+        EntryBytesMax = Command.ConfigurablePayloadBytesMax + CommandEnvelope.HeaderBytes,
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
         // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
-        InflightBytesMax = Math.Min(InflightBytesMax, host.Memory.Entries.SoleGroupUnwrittenMax),
+        InflightBytesMax = Math.Min(InflightBytesMax, host.Memory.Entries.SingleGroupUnwrittenBytesMax),
     };
 }

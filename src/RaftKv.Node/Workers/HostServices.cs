@@ -25,7 +25,7 @@ internal sealed record HostServices(
     public Scheduler Scheduler { get; } = Scheduler.Of(Time);
 
     /// <summary>Logs a shortage of disk space with its reason, or the end of the shortage if the reason is null.</summary>
-    public void LogSpaceShortage(string? reason)
+    public void ReportSpaceShortage(string? reason)
     {
         if (reason is not null)
             NodeLog.RoomShort(Logger, Self, reason);

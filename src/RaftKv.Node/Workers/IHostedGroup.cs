@@ -5,7 +5,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>A group that runs on this host, as seen by the host and by requests from other members. Thread-safe.</summary>
-internal interface IHostedGroup : IObservedGroup
+internal interface IHostedGroup : IGroupMetricsSource
 {
     /// <summary>The state machine's revision, or null if it has no revisions.</summary>
     long? Revision { get; }
@@ -26,11 +26,11 @@ internal interface IHostedGroup : IObservedGroup
     bool TryRequestCheckpoint();
 
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
-    void FreeSpace();
+    void ReclaimDiskSpace();
 
     /// <summary>Submits a membership change to the local driver, and completes when it is committed.</summary>
     /// <exception cref="RaftKvException">The change failed or its outcome is unknown. Also thrown if this member is not the leader.</exception>
-    Task ChangeAsync(MembershipChange change);
+    Task ChangeMembershipAsync(MembershipChange change);
 
     /// <summary>Opens a snapshot for another member. Returns null if no suitable one is available.</summary>
     /// <param name="atLeast">The position that the snapshot must include.</param>

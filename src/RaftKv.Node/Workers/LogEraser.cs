@@ -8,10 +8,11 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Erases one group's old entries from the log, on the log's thread.</summary>
 /// <remarks>An empty file in the data directory records the last finished erasure. After a crash, an unfinished one starts again.</remarks>
-internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink, EntryStore store, GroupMachine machine, bool ownsHost) : ILogEraser
+internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink sink, EntryStore store, StateMachineRunner machine, bool ownsHost)
+    : ILogEraser
 {
-    private readonly string _markPrefix = $"erased-{group}-";
-    private long _currentErasure;
+    private readonly string _markerFilePrefix = $"erased-{group}-";
+    private long _currentErasureId;
     private LogIndex _lastToErase;
     private long _releaseThrough;
 
@@ -22,22 +23,22 @@ internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink
     /// <remarks>Read on the log's thread.</remarks>
     public bool IsErasing => store.Base.Index < _lastToErase;
 
-    public string? UnerasableData => !host.Log.CanErase
+    public string? UnerasableDataDescription => !host.Log.CanErase
         ? "the custom log store, which does not implement IErasableLogStore"
         : KeepsDamagedLog ? "the log files that end with .damaged; delete them when all groups of the host have been readmitted" : null;
 
     // A group that has not run since the log was set aside learns from those files that it may have lost its votes.
-    private bool KeepsDamagedLog => !ownsHost && DamageRecords.IsLost(host.Log);
+    private bool KeepsDamagedLog => !ownsHost && LogDamageRecorder.WasPreviousLogLost(host.Log);
 
-    public Task<bool> HasErasedAsync(long erasure) => RunAsync(() => host.Root.Exists(MarkerFileName(erasure)));
+    public Task<bool> HasErasedAsync(long erasureId) => RunAsync(() => host.Root.Exists(MarkerFileName(erasureId)));
 
     // Begins only once, because each attempt would add a segment that is not released until the erasure succeeds.
-    public Task BeginAsync(long erasure) => RunAsync(() =>
+    public Task BeginAsync(long erasureId) => RunAsync(() =>
     {
-        if (_currentErasure != erasure)
+        if (_currentErasureId != erasureId)
             host.Log.BeginErasure();
         _lastToErase = store.LastIndex;
-        return _currentErasure = erasure;
+        return _currentErasureId = erasureId;
     });
 
     public Task ReleaseAsync(LogIndex through)
@@ -46,18 +47,18 @@ internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink
         return machine.CheckpointAsync();
     }
 
-    public Task<IReadOnlyList<string>?> TryFinishAsync(long erasure) => RunAsync(() =>
+    public Task<IReadOnlyList<string>?> TryFinishAsync(long erasureId) => RunAsync(() =>
     {
         if (store.Base.Index < ReleaseThrough || !host.Log.TryFinishErasure())
             return null;
         IReadOnlyList<string>? damaged = KeepsDamagedLog ? [] : host.Log.DeleteDamaged();
-        string mark = MarkerFileName(erasure);
-        TemporaryFile.Create(host.Root, mark).Dispose();
-        host.Root.DeleteAll(name => name != mark && name.StartsWith(_markPrefix, StringComparison.Ordinal));
+        string markerFile = MarkerFileName(erasureId);
+        TemporaryFile.Create(host.Root, markerFile).Dispose();
+        host.Root.DeleteAll(name => name != markerFile && name.StartsWith(_markerFilePrefix, StringComparison.Ordinal));
         return damaged;
     });
 
-    private string MarkerFileName(long erasure) => _markPrefix + erasure.ToString(CultureInfo.InvariantCulture);
+    private string MarkerFileName(long erasureId) => _markerFilePrefix + erasureId.ToString(CultureInfo.InvariantCulture);
 
     // A full disk or a busy file leaves the log intact, and fails only the erasure. Any other exception stops the member.
     private Task<T> RunAsync<T>(Func<T> work)

@@ -10,7 +10,7 @@ namespace RaftKv.Orleans.Providers;
 /// Grain state, one key for each state of a grain. Every write is conditional on the ETag, so a write whose outcome was unknown cannot
 /// overwrite a later one.
 /// </summary>
-internal sealed class GrainStorage(ProviderStore store, IGrainStorageSerializer serializer, IActivatorProvider activators) : IGrainStorage
+internal sealed class GrainStorage(OrleansStoreAdapter store, IGrainStorageSerializer serializer, IActivatorProvider activators) : IGrainStorage
 {
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
@@ -20,37 +20,38 @@ internal sealed class GrainStorage(ProviderStore store, IGrainStorageSerializer 
             return;
         }
         grainState.State = serializer.Deserialize<T>(pair.Value);
-        (grainState.ETag, grainState.RecordExists) = (ProviderStore.ETagOf(pair.ModRevision), true);
+        (grainState.ETag, grainState.RecordExists) = (OrleansStoreAdapter.ETagOf(pair.ModRevision), true);
     }
 
     public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
         string key = KeyOf(stateName, grainId);
         ReadOnlyMemory<byte> value = serializer.Serialize(grainState.State).ToMemory();
-        long revision = await ChangeAsync(key, grainState.ETag, Operation.Put(key, value, options: null)).ConfigureAwait(false);
-        (grainState.ETag, grainState.RecordExists) = (ProviderStore.ETagOf(revision), true);
+        long revision = await WriteIfETagMatchesAsync(key, grainState.ETag, Operation.Put(key, value, options: null)).ConfigureAwait(false);
+        (grainState.ETag, grainState.RecordExists) = (OrleansStoreAdapter.ETagOf(revision), true);
     }
 
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
         string key = KeyOf(stateName, grainId);
-        await ChangeAsync(key, grainState.ETag, Operation.Delete(key)).ConfigureAwait(false);
+        await WriteIfETagMatchesAsync(key, grainState.ETag, Operation.Delete(key)).ConfigureAwait(false);
         Reset(grainState);
     }
 
-    private string KeyOf(string stateName, GrainId grain) => $"{store.Root}state/{KeyParts.Escape(grain)}/{KeyParts.Escape(stateName)}";
+    private string KeyOf(string stateName, GrainId grain) =>
+        $"{store.RootPrefix}state/{KeyPartEncoder.Escape(grain)}/{KeyPartEncoder.Escape(stateName)}";
 
     private void Reset<T>(IGrainState<T> state) =>
         (state.State, state.ETag, state.RecordExists) = (activators.GetActivator<T>().Create(), null, false);
 
-    private async Task<long> ChangeAsync(string key, string? etag, Operation change)
+    private async Task<long> WriteIfETagMatchesAsync(string key, string? etag, Operation change)
     {
-        Transaction transaction = Transaction.When(ProviderStore.Matches(key, etag)).Then(change)
+        Transaction transaction = Transaction.When(OrleansStoreAdapter.ETagMatches(key, etag)).Then(change)
             .Else(Operation.Range(KeyRange.Single(key), new RangeOptions { KeysOnly = true }));
         TransactionResult result = await store.WriteAsync(transaction, $"the grain state {key}").ConfigureAwait(false);
         if (result.Succeeded)
             return result.Revision;
-        string? stored = result.Results is [RangeResult { Items: [KeyValue pair] }] ? ProviderStore.ETagOf(pair.ModRevision) : null;
-        throw new InconsistentStateException($"The grain state {key} has changed since it was read.", stored, etag);
+        string? storedETag = result.Results is [RangeResult { Items: [KeyValue pair] }] ? OrleansStoreAdapter.ETagOf(pair.ModRevision) : null;
+        throw new InconsistentStateException($"The grain state {key} has changed since it was read.", storedETag, etag);
     }
 }

@@ -10,7 +10,7 @@ namespace RaftKv.Orleans.Providers;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="self">The local silo. Null if the table is used without a silo, such as by a tool.</param>
-internal sealed class MembershipTable(ProviderStore store, SiloAddress? self) : IMembershipTable, IDisposable
+internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? self) : IMembershipTable, IDisposable
 {
     private readonly MembershipKeys _keys = new(store, store.ClusterId);
 
@@ -26,14 +26,14 @@ internal sealed class MembershipTable(ProviderStore store, SiloAddress? self) : 
         await store.WaitForClusterAsync(cancellationToken).ConfigureAwait(false);
         if (self is null || _rollCallResponder is not null)
             return;
-        RollCall rollCall = new(store, _keys, store.MembershipOptions);
-        await store.RetryAsync(() => rollCall.EvictAbsentSilosAsync(self, cancellationToken), cancellationToken).ConfigureAwait(false);
-        _rollCallResponder = Task.Run(() => rollCall.RespondAsync(self, _stopping.Token), CancellationToken.None);
+        SiloPresenceVerifier verifier = new(store, _keys, store.MembershipOptions);
+        await store.RetryAsync(() => verifier.EvictAbsentSilosAsync(self, cancellationToken), cancellationToken).ConfigureAwait(false);
+        _rollCallResponder = Task.Run(() => verifier.RespondAsync(self, _stopping.Token), CancellationToken.None);
     }
 
     public async Task<MembershipTableData> ReadAll()
     {
-        StoredTable table = new(_keys, await store.ListAsync(_keys.All).ConfigureAwait(false));
+        StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.All).ConfigureAwait(false));
         return new MembershipTableData([.. table.Rows.Select(static row => Tuple.Create(row.Entry, row.ETag))], table.Version);
     }
 
@@ -49,7 +49,7 @@ internal sealed class MembershipTable(ProviderStore store, SiloAddress? self) : 
         WriteRowAsync(entry, _keys.UpdateRow(entry, etag, tableVersion));
 
     public Task UpdateIAmAlive(MembershipEntry entry) =>
-        store.WriteAsync(_keys.WriteHeartbeat(entry.SiloAddress, entry.IAmAliveTime), _keys.Heartbeat(entry.SiloAddress));
+        store.WriteAsync(_keys.WriteHeartbeat(entry.SiloAddress, entry.IAmAliveTime), _keys.HeartbeatKey(entry.SiloAddress));
 
     public async Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate)
     {
@@ -59,8 +59,8 @@ internal sealed class MembershipTable(ProviderStore store, SiloAddress? self) : 
             if (entry.Status != SiloStatus.Dead || updates.Max() >= beforeDate.UtcDateTime)
                 continue;
             SiloAddress silo = entry.SiloAddress;
-            Transaction removal = Transaction.When(ProviderStore.Matches(_keys.Row(silo), etag))
-                .Then(Operation.Delete(_keys.Row(silo)), Operation.Delete(_keys.Heartbeat(silo)), Operation.Delete(_keys.Shutdown(silo)));
+            Transaction removal = Transaction.When(OrleansStoreAdapter.ETagMatches(_keys.RowKey(silo), etag))
+                .Then(Operation.Delete(_keys.RowKey(silo)), Operation.Delete(_keys.HeartbeatKey(silo)), Operation.Delete(_keys.ShutdownKey(silo)));
             await WriteRowAsync(entry, removal).ConfigureAwait(false);
         }
     }
@@ -71,5 +71,5 @@ internal sealed class MembershipTable(ProviderStore store, SiloAddress? self) : 
     public void Dispose() => _stopping.Cancel();
 
     private async Task<bool> WriteRowAsync(MembershipEntry entry, Transaction write) =>
-        (await store.WriteAsync(write, _keys.Row(entry.SiloAddress)).ConfigureAwait(false)).Succeeded;
+        (await store.WriteAsync(write, _keys.RowKey(entry.SiloAddress)).ConfigureAwait(false)).Succeeded;
 }

@@ -5,9 +5,9 @@ using RaftKv.Transactions;
 namespace RaftKv.Orleans.Providers;
 
 /// <summary>The reminders of one Orleans service. A key begins with the grain's hash, so a silo's part of the ring is a range of keys.</summary>
-internal sealed class ReminderTable(ProviderStore store) : IReminderTable
+internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
 {
-    private readonly string _root = $"{store.Root}reminders/";
+    private readonly string _root = $"{store.RootPrefix}reminders/";
 
     public Task StartAsync(CancellationToken cancellationToken = default) => store.WaitForClusterAsync(cancellationToken);
 
@@ -18,31 +18,32 @@ internal sealed class ReminderTable(ProviderStore store) : IReminderTable
 
     // The range is (begin, end]. It wraps around unless begin is less than end.
     public Task<ReminderTableData> ReadRows(uint begin, uint end) => begin < end
-        ? ReadAsync(KeyRange.Between(After(begin), After(end)))
-        : ReadAsync(KeyRange.Between(After(begin), After(uint.MaxValue)), KeyRange.Between(_root, After(end)));
+        ? ReadAsync(KeyRange.Between(KeyAfterHash(begin), KeyAfterHash(end)))
+        : ReadAsync(KeyRange.Between(KeyAfterHash(begin), KeyAfterHash(uint.MaxValue)), KeyRange.Between(_root, KeyAfterHash(end)));
 
     public async Task<string?> UpsertRow(ReminderEntry entry)
     {
         string key = KeyOf(entry.GrainId, entry.ReminderName);
-        Operation put = Operation.Put(key, new ReminderRow(entry.StartAt, entry.Period), RowJson.Default.ReminderRow);
-        return ProviderStore.ETagOf((await store.WriteAsync(Transaction.Always(put), key).ConfigureAwait(false)).Revision);
+        Operation put = Operation.Put(key, new ReminderRow(entry.StartAt, entry.Period), RowJsonContext.Default.ReminderRow);
+        return OrleansStoreAdapter.ETagOf((await store.WriteAsync(Transaction.Always(put), key).ConfigureAwait(false)).Revision);
     }
 
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag)
     {
         string key = KeyOf(grainId, reminderName);
-        Transaction removal = Transaction.When(Compare.Version(key).Greater(0), ProviderStore.Matches(key, eTag)).Then(Operation.Delete(key));
+        Transaction removal = Transaction.When(Compare.Version(key).Greater(0), OrleansStoreAdapter.ETagMatches(key, eTag))
+            .Then(Operation.Delete(key));
         return (await store.WriteAsync(removal, key).ConfigureAwait(false)).Succeeded;
     }
 
     public Task TestOnlyClearTable() => store.WriteAsync(Transaction.Always(Operation.Delete(KeyRange.Prefix(_root))), _root);
 
-    private string PrefixOf(GrainId grain) => $"{_root}{grain.GetUniformHashCode():X8}/{KeyParts.Escape(grain)}/";
+    private string PrefixOf(GrainId grain) => $"{_root}{grain.GetUniformHashCode():X8}/{KeyPartEncoder.Escape(grain)}/";
 
-    private string KeyOf(GrainId grain, string name) => PrefixOf(grain) + KeyParts.Escape(name);
+    private string KeyOf(GrainId grain, string name) => PrefixOf(grain) + KeyPartEncoder.Escape(name);
 
     // '0' follows '/' in ASCII, so the result sorts after all keys with this hash and before those with the next hash.
-    private string After(uint hash) => $"{_root}{hash:X8}0";
+    private string KeyAfterHash(uint hash) => $"{_root}{hash:X8}0";
 
     private async Task<ReminderTableData> ReadAsync(params KeyRange[] ranges)
     {
@@ -56,14 +57,14 @@ internal sealed class ReminderTable(ProviderStore store) : IReminderTable
     {
         if (pair.KeyText[_root.Length..].Split('/') is not [_, string type, string key, string name])
             throw new OrleansException($"The key {pair.KeyText} is not a reminder. Delete it, or give Orleans another KeyPrefix.");
-        ReminderRow row = RowJson.Read(pair, RowJson.Default.ReminderRow);
+        ReminderRow row = RowJsonContext.Read(pair, RowJsonContext.Default.ReminderRow);
         return new ReminderEntry
         {
-            GrainId = KeyParts.ToGrainId(type, key),
-            ReminderName = KeyParts.ToText(name),
+            GrainId = KeyPartEncoder.ToGrainId(type, key),
+            ReminderName = KeyPartEncoder.ToText(name),
             StartAt = row.StartAt,
             Period = row.Period,
-            ETag = ProviderStore.ETagOf(pair.ModRevision),
+            ETag = OrleansStoreAdapter.ETagOf(pair.ModRevision),
         };
     }
 }

@@ -6,9 +6,9 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
     // The most entries that one request reads back from the disk.
     private const int FetchEntriesMax = 4096;
 
-    private readonly Queue<Page> _pages = new();
-    private ReadOnlyMemory<Entry> _fetched;
-    private LogRange? _fetching;
+    private readonly Queue<ApplyBatch> _batches = new();
+    private ReadOnlyMemory<Entry> _fetchedEntries;
+    private LogRange? _requestedRange;
     private bool _mayRetry;
 
     /// <summary>The limit on <see cref="OutstandingBytes"/>. A single entry may exceed it.</summary>
@@ -19,71 +19,71 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
 
     public LogIndex Applied { get; private set; } = applied;
 
-    public LogIndex HandedOut { get; private set; } = applied;
+    public LogIndex HandedOutIndex { get; private set; } = applied;
 
     /// <summary>Whether a page can be taken now.</summary>
-    public bool HasPage(RaftLog log, LogIndex commit) =>
-        HasCapacity && (!_fetched.IsEmpty || (HasEntriesToApply(log, commit) && log.InWindow(HandedOut.Next)));
+    public bool HasBatch(RaftLog log, LogIndex commit) =>
+        HasCapacity && (!_fetchedEntries.IsEmpty || (HasEntriesToApply(log, commit) && log.InWindow(HandedOutIndex.Next)));
 
     /// <summary>Returns the range to read from the disk, if the next entries are neither in memory nor already requested.</summary>
     public LogRange? NextRangeToRead(RaftLog log, LogIndex commit)
     {
-        LogIndex first = HandedOut.Next;
-        if (!HasEntriesToApply(log, commit) || log.InWindow(first) || !HasCapacity || !_fetched.IsEmpty || _fetching?.First == first)
+        LogIndex first = HandedOutIndex.Next;
+        if (!HasEntriesToApply(log, commit) || log.InWindow(first) || !HasCapacity || !_fetchedEntries.IsEmpty || _requestedRange?.First == first)
             return null;
-        LogIndex last = LogIndex.Min(log.WindowFirst.Previous, LogIndex.Min(commit, log.Durable));
-        _fetching = new LogRange(first, LogIndex.Min(last, new LogIndex(first.Value + FetchEntriesMax - 1)), BytesMax - OutstandingBytes);
-        return _fetching;
+        LogIndex last = LogIndex.Min(log.FirstInMemory.Previous, LogIndex.Min(commit, log.DurableIndex));
+        _requestedRange = new LogRange(first, LogIndex.Min(last, new LogIndex(first.Value + FetchEntriesMax - 1)), BytesMax - OutstandingBytes);
+        return _requestedRange;
     }
 
     /// <summary>
     /// Accepts the result of a log read, if it is for the requested range. A read for a peer may start at the same index but include uncommitted
     /// entries, so it is ignored.
     /// </summary>
-    public void Fetched(LogRange range, ReadOnlyMemory<Entry> entries)
+    public void OnEntriesRead(LogRange range, ReadOnlyMemory<Entry> entries)
     {
-        if (range != _fetching)
+        if (range != _requestedRange)
             return;
         // An empty result means that the log cannot be read now. Retry on the next tick.
         _mayRetry = entries.IsEmpty;
         if (_mayRetry)
             return;
-        _fetching = null;
-        _fetched = entries;
+        _requestedRange = null;
+        _fetchedEntries = entries;
     }
 
-    public EntrySlice TakePage(RaftLog log, LogIndex commit)
+    public EntrySlice TakeBatch(RaftLog log, LogIndex commit)
     {
         long freeBytes = BytesMax - OutstandingBytes;
-        EntrySlice page;
-        if (!_fetched.IsEmpty)
+        EntrySlice batch;
+        if (!_fetchedEntries.IsEmpty)
         {
-            page = EntrySlice.WithoutChunk(LimitToBytes(_fetched, freeBytes));
-            _fetched = _fetched[page.Entries.Length..];
+            batch = EntrySlice.WithoutChunk(LimitToBytes(_fetchedEntries, freeBytes));
+            _fetchedEntries = _fetchedEntries[batch.Entries.Length..];
         }
         else
-            page = log.Slice(HandedOut.Next, LogIndex.Min(commit, log.Durable), freeBytes);
-        ReadOnlySpan<Entry> entries = page.Entries.Span;
-        Invariant.Check(entries[0].Index == HandedOut.Next && entries[^1].Index <= commit);
-        HandedOut = entries[^1].Index;
-        OutstandingBytes += page.Bytes;
+            batch = log.Slice(HandedOutIndex.Next, LogIndex.Min(commit, log.DurableIndex), freeBytes);
+        ReadOnlySpan<Entry> entries = batch.Entries.Span;
+        Invariant.Check(entries[0].Index == HandedOutIndex.Next && entries[^1].Index <= commit);
+        HandedOutIndex = entries[^1].Index;
+        OutstandingBytes += batch.Bytes;
         // Pin the chunk until the page is applied, because the caller may return the page's Ready earlier.
-        page.Chunk?.Pin();
-        _pages.Enqueue(new Page(HandedOut, page.Bytes, page.Chunk));
-        return page;
+        batch.Chunk?.Pin();
+        _batches.Enqueue(new ApplyBatch(HandedOutIndex, batch.Bytes, batch.Chunk));
+        return batch;
     }
 
     /// <summary>Records that entries up to an index are applied. Returns true if that frees room to hand out more.</summary>
     public bool ReportApplied(LogIndex index)
     {
-        Invariant.Check(index <= HandedOut);
+        Invariant.Check(index <= HandedOutIndex);
         bool wasFull = !HasCapacity;
         Applied = LogIndex.Max(Applied, index);
-        while (_pages.TryPeek(out Page page) && page.Last <= Applied)
+        while (_batches.TryPeek(out ApplyBatch batch) && batch.Last <= Applied)
         {
-            _pages.Dequeue();
-            OutstandingBytes -= page.Bytes;
-            page.Chunk?.Unpin();
+            _batches.Dequeue();
+            OutstandingBytes -= batch.Bytes;
+            batch.Chunk?.Unpin();
         }
         return wasFull && HasCapacity;
     }
@@ -93,38 +93,38 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
         if (!_mayRetry)
             return;
         _mayRetry = false;
-        _fetching = null;
+        _requestedRange = null;
     }
 
     public void ResetTo(LogIndex index)
     {
-        _pages.Clear();
-        _fetched = default;
-        _fetching = null;
+        _batches.Clear();
+        _fetchedEntries = default;
+        _requestedRange = null;
         OutstandingBytes = 0;
-        Applied = HandedOut = index;
+        Applied = HandedOutIndex = index;
     }
 
     /// <summary>Checks that the handed-out entries are committed and durable, and that the byte count matches the pages.</summary>
     public void Audit(RaftLog log, LogIndex commit)
     {
-        Invariant.Check(Applied <= HandedOut && HandedOut <= commit && HandedOut <= log.Durable);
+        Invariant.Check(Applied <= HandedOutIndex && HandedOutIndex <= commit && HandedOutIndex <= log.DurableIndex);
         long bytes = 0;
         LogIndex last = Applied;
-        foreach (Page page in _pages)
+        foreach (ApplyBatch batch in _batches)
         {
-            Invariant.Check(page.Last > last);
-            (last, bytes) = (page.Last, bytes + page.Bytes);
+            Invariant.Check(batch.Last > last);
+            (last, bytes) = (batch.Last, bytes + batch.Bytes);
         }
-        Invariant.Check(bytes == OutstandingBytes && (_pages.Count == 0 || last == HandedOut));
+        Invariant.Check(bytes == OutstandingBytes && (_batches.Count == 0 || last == HandedOutIndex));
     }
 
     /// <summary>Whether the byte limit is delaying entries that are ready to apply.</summary>
-    public bool IsHeldBack(RaftLog log, LogIndex commit) => !HasCapacity && HasEntriesToApply(log, commit);
+    public bool IsThrottled(RaftLog log, LogIndex commit) => !HasCapacity && HasEntriesToApply(log, commit);
 
     private bool HasCapacity => OutstandingBytes < BytesMax;
 
-    private bool HasEntriesToApply(RaftLog log, LogIndex commit) => HandedOut < LogIndex.Min(commit, log.Durable);
+    private bool HasEntriesToApply(RaftLog log, LogIndex commit) => HandedOutIndex < LogIndex.Min(commit, log.DurableIndex);
 
     private static ReadOnlyMemory<Entry> LimitToBytes(ReadOnlyMemory<Entry> entries, long bytesMax)
     {
@@ -141,5 +141,5 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
         return entries[..count];
     }
 
-    private readonly record struct Page(LogIndex Last, long Bytes, EntryChunk? Chunk);
+    private readonly record struct ApplyBatch(LogIndex Last, long Bytes, EntryChunk? Chunk);
 }

@@ -19,7 +19,7 @@ internal sealed class ConfigurationHistory
             _entries.Add(entry);
         }
         (Index, Current) = _entries[^1];
-        UpdateIdentifiedAt();
+        UpdateIdentityEntryIndex();
     }
 
     public Configuration Current { get; private set; }
@@ -28,10 +28,10 @@ internal sealed class ConfigurationHistory
     public LogIndex Index { get; private set; }
 
     /// <summary>The index of the first retained configuration that has the group's current identity, or zero if there is none.</summary>
-    public LogIndex IdentifiedAt { get; private set; }
+    public LogIndex IdentityEntryIndex { get; private set; }
 
     /// <summary>Whether a member was added or removed since bootstrap. Also true if older configurations have been discarded.</summary>
-    public bool HasChanged
+    public bool HasMembershipChanged
     {
         get
         {
@@ -45,7 +45,7 @@ internal sealed class ConfigurationHistory
         Invariant.Check(index > Index);
         _entries.Add(new ConfigurationEntry(index, configuration));
         (Index, Current) = _entries[^1];
-        UpdateIdentifiedAt();
+        UpdateIdentityEntryIndex();
     }
 
     /// <summary>
@@ -53,12 +53,12 @@ internal sealed class ConfigurationHistory
     /// </summary>
     public bool TruncateFrom(LogIndex index)
     {
-        int before = _entries.Count;
+        int countBefore = _entries.Count;
         while (_entries[^1].Index >= index)
             _entries.RemoveAt(_entries.Count - 1);
         (Index, Current) = _entries[^1];
-        UpdateIdentifiedAt();
-        return _entries.Count < before;
+        UpdateIdentityEntryIndex();
+        return _entries.Count < countBefore;
     }
 
     /// <summary>The configuration that was in effect at an index.</summary>
@@ -108,7 +108,7 @@ internal sealed class ConfigurationHistory
         for (int i = 1; i < _entries.Count; i++)
             Invariant.Check(_entries[i].Index > _entries[i - 1].Index && _entries[i].Index > log.Base.Index);
         int countInLog = 0;
-        LogIndex first = LogIndex.Max(log.WindowFirst, log.Base.Index.Next);
+        LogIndex first = LogIndex.Max(log.FirstInMemory, log.Base.Index.Next);
         for (LogIndex index = first; index <= log.LastIndex; index = index.Next)
         {
             if (log[index].Kind != EntryKind.Configuration)
@@ -126,16 +126,16 @@ internal sealed class ConfigurationHistory
         _entries.Clear();
         _entries.Add(new ConfigurationEntry(newBase, configuration));
         (Index, Current) = _entries[^1];
-        UpdateIdentifiedAt();
+        UpdateIdentityEntryIndex();
     }
 
-    private void UpdateIdentifiedAt()
+    private void UpdateIdentityEntryIndex()
     {
         // Count only the configurations with the current identity. A group that was forced into a new cluster had a different one before.
         int first = _entries.Count;
         while (first > 0 && Current.Identity != 0 && _entries[first - 1].Configuration.Identity == Current.Identity)
             first--;
-        IdentifiedAt = first < _entries.Count ? _entries[first].Index : LogIndex.Zero;
+        IdentityEntryIndex = first < _entries.Count ? _entries[first].Index : LogIndex.Zero;
     }
 
     private void RememberIncarnations(ConfigurationEntry entry)

@@ -9,14 +9,14 @@ namespace RaftKv.Raft.Log;
 /// chunk is left to the garbage collector.
 /// </remarks>
 /// <param name="pool">The pool that receives the chunk when it is no longer in use.</param>
-internal sealed class EntryChunk(ChunkPool pool)
+internal sealed class EntryChunk(EntryChunkPool pool)
 {
     public const int EntriesMax = 512;
     private const int InitialCapacity = 8;
 
     private Entry[] _entries = new Entry[InitialCapacity];
-    private long[] _endBytes = new long[InitialCapacity];
-    private int _pins;
+    private long[] _cumulativeBytes = new long[InitialCapacity];
+    private int _pinCount;
     private bool _isReleased;
     private long _bytesMax;
 
@@ -31,7 +31,7 @@ internal sealed class EntryChunk(ChunkPool pool)
 
     public LogIndex End => new(First.Value + Count);
 
-    public long EndBytes => Count == 0 ? StartBytes : _endBytes[Count - 1];
+    public long EndBytes => Count == 0 ? StartBytes : _cumulativeBytes[Count - 1];
 
     public Entry this[int offset] => _entries[offset];
 
@@ -39,15 +39,15 @@ internal sealed class EntryChunk(ChunkPool pool)
     /// <param name="first">The index of the first entry that will be added.</param>
     /// <param name="startBytes">See <see cref="StartBytes"/>.</param>
     /// <param name="bytesMax">The size at which the chunk is full. The last entry may exceed it.</param>
-    public void Begin(LogIndex first, long startBytes, long bytesMax) =>
+    public void Initialize(LogIndex first, long startBytes, long bytesMax) =>
         (First, StartBytes, _bytesMax, _isReleased) = (first, startBytes, bytesMax, false);
 
-    public void Pin() => _pins++;
+    public void Pin() => _pinCount++;
 
     public void Unpin()
     {
-        Invariant.Check(_pins > 0);
-        _pins--;
+        Invariant.Check(_pinCount > 0);
+        _pinCount--;
         RecycleIfUnused();
     }
 
@@ -63,12 +63,12 @@ internal sealed class EntryChunk(ChunkPool pool)
         if (Count == _entries.Length)
             Grow();
         long bytes = EndBytes + entry.SizeBytes;
-        _endBytes[Count] = bytes;
+        _cumulativeBytes[Count] = bytes;
         _entries[Count] = entry;
         Count++;
     }
 
-    public EntryChunk CopyOf(int count)
+    public EntryChunk CopyPrefix(int count)
     {
         EntryChunk copy = pool.Take(First, StartBytes, _bytesMax);
         for (int i = 0; i < count; i++)
@@ -76,40 +76,40 @@ internal sealed class EntryChunk(ChunkPool pool)
         return copy;
     }
 
-    public long BytesThrough(int offset) => _endBytes[offset];
+    public long BytesThrough(int offset) => _cumulativeBytes[offset];
 
-    public long BytesBefore(int offset) => offset == 0 ? StartBytes : _endBytes[offset - 1];
+    public long BytesBefore(int offset) => offset == 0 ? StartBytes : _cumulativeBytes[offset - 1];
 
     /// <summary>Returns entries from an offset, limited by count and by size. Returns at least one entry.</summary>
     public EntrySlice Slice(int offset, int countMax, long bytesMax)
     {
         int count = Math.Min(countMax, Count - offset);
         long limit = BytesBefore(offset) + bytesMax;
-        if (_endBytes[offset + count - 1] > limit)
+        if (_cumulativeBytes[offset + count - 1] > limit)
         {
-            int found = Array.BinarySearch(_endBytes, offset, count, limit);
-            int fitting = found >= 0 ? found - offset + 1 : ~found - offset;
-            count = Math.Max(1, fitting);
+            int found = Array.BinarySearch(_cumulativeBytes, offset, count, limit);
+            int fittingCount = found >= 0 ? found - offset + 1 : ~found - offset;
+            count = Math.Max(1, fittingCount);
         }
-        return new EntrySlice(_entries.AsMemory(offset, count), _endBytes[offset + count - 1] - BytesBefore(offset), this);
+        return new EntrySlice(_entries.AsMemory(offset, count), _cumulativeBytes[offset + count - 1] - BytesBefore(offset), this);
     }
 
     /// <summary>Checks each entry's index, term and cumulative byte count.</summary>
-    public void Audit(TermRuns terms)
+    public void Audit(LogTermMap terms)
     {
         long bytes = StartBytes;
         for (int i = 0; i < Count; i++)
         {
             Entry entry = _entries[i];
             bytes += entry.SizeBytes;
-            Invariant.Check(entry.Index.Value == First.Value + i && _endBytes[i] == bytes);
+            Invariant.Check(entry.Index.Value == First.Value + i && _cumulativeBytes[i] == bytes);
             Invariant.Check(entry.Index < terms.Base.Index || terms.Contains(entry.Position));
         }
     }
 
     private void RecycleIfUnused()
     {
-        if (!_isReleased || _pins > 0)
+        if (!_isReleased || _pinCount > 0)
             return;
         _isReleased = false;
         // Clear the slots, so that use of a returned slice fails immediately and the entries can be garbage collected.
@@ -124,7 +124,7 @@ internal sealed class EntryChunk(ChunkPool pool)
         Entry[] entries = new Entry[capacity];
         long[] endBytes = new long[capacity];
         _entries.AsSpan(0, Count).CopyTo(entries);
-        _endBytes.AsSpan(0, Count).CopyTo(endBytes);
-        (_entries, _endBytes) = (entries, endBytes);
+        _cumulativeBytes.AsSpan(0, Count).CopyTo(endBytes);
+        (_entries, _cumulativeBytes) = (entries, endBytes);
     }
 }

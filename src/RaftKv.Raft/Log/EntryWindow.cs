@@ -8,8 +8,8 @@ internal sealed class EntryWindow(LogIndex last)
     private const long ChunkBytesMax = 512 * 1024;
 
     private readonly List<EntryChunk> _chunks = [];
-    private readonly ChunkPool _pool = new();
-    private EntryChunk? _last;
+    private readonly EntryChunkPool _pool = new();
+    private EntryChunk? _lastChunk;
 
     /// <summary>The index of the first entry in the window. Equals <see cref="End"/> if the window is empty.</summary>
     public LogIndex First { get; private set; } = last.Next;
@@ -39,13 +39,13 @@ internal sealed class EntryWindow(LogIndex last)
     public void Append(Entry entry)
     {
         Invariant.Check(entry.Index == End);
-        if (_last is null || _last.IsFull)
+        if (_lastChunk is null || _lastChunk.IsFull)
         {
-            _last = _pool.Take(End, EndBytes, Math.Clamp(TargetBytes / 2, ChunkBytesMin, ChunkBytesMax));
-            _chunks.Add(_last);
+            _lastChunk = _pool.Take(End, EndBytes, Math.Clamp(TargetBytes / 2, ChunkBytesMin, ChunkBytesMax));
+            _chunks.Add(_lastChunk);
         }
-        _last.Add(entry);
-        (End, EndBytes) = (End.Next, _last.EndBytes);
+        _lastChunk.Add(entry);
+        (End, EndBytes) = (End.Next, _lastChunk.EndBytes);
     }
 
     public void TruncateFrom(LogIndex index)
@@ -54,22 +54,22 @@ internal sealed class EntryWindow(LogIndex last)
         while (keptCount > 0 && _chunks[keptCount - 1].First >= index)
             keptCount--;
         long endBytes = StartBytes;
-        Release(keptCount, _chunks.Count - keptCount);
+        ReleaseChunks(keptCount, _chunks.Count - keptCount);
         if (keptCount > 0 && _chunks[^1].End > index)
         {
             EntryChunk truncated = _chunks[^1];
-            _chunks[^1] = truncated.CopyOf((int)(index.Value - truncated.First.Value));
+            _chunks[^1] = truncated.CopyPrefix((int)(index.Value - truncated.First.Value));
             truncated.Release();
-            _last = _chunks[^1];
+            _lastChunk = _chunks[^1];
         }
         End = index;
         First = _chunks.Count == 0 ? index : _chunks[0].First;
-        EndBytes = _last?.EndBytes ?? endBytes;
+        EndBytes = _lastChunk?.EndBytes ?? endBytes;
     }
 
     public void ResetTo(LogIndex last)
     {
-        Release(0, _chunks.Count);
+        ReleaseChunks(0, _chunks.Count);
         First = End = last.Next;
     }
 
@@ -83,7 +83,7 @@ internal sealed class EntryWindow(LogIndex last)
             dropCount++;
         if (dropCount == 0)
             return;
-        Release(0, dropCount);
+        ReleaseChunks(0, dropCount);
         First = _chunks.Count == 0 ? End : _chunks[0].First;
     }
 
@@ -132,7 +132,7 @@ internal sealed class EntryWindow(LogIndex last)
     }
 
     /// <summary>Checks that the chunks are contiguous and reach the end of the log.</summary>
-    public void Audit(TermRuns terms)
+    public void Audit(LogTermMap terms)
     {
         LogIndex next = First;
         long bytes = _chunks.Count == 0 ? 0 : _chunks[0].StartBytes;
@@ -140,19 +140,19 @@ internal sealed class EntryWindow(LogIndex last)
         {
             EntryChunk chunk = _chunks[i];
             Invariant.Check(chunk.First == next && chunk.StartBytes == bytes);
-            Invariant.Check(chunk.Count > 0 && (chunk.IsFull || chunk == _last));
+            Invariant.Check(chunk.Count > 0 && (chunk.IsFull || chunk == _lastChunk));
             chunk.Audit(terms);
             (next, bytes) = (chunk.End, chunk.EndBytes);
         }
         Invariant.Check(next == End && End == terms.Last.Next && (bytes == EndBytes || _chunks.Count == 0));
     }
 
-    private void Release(int start, int count)
+    private void ReleaseChunks(int start, int count)
     {
         for (int i = start; i < start + count; i++)
             _chunks[i].Release();
         _chunks.RemoveRange(start, count);
-        _last = _chunks.Count == 0 ? null : _chunks[^1];
+        _lastChunk = _chunks.Count == 0 ? null : _chunks[^1];
     }
 
     private long StartBytes => _chunks.Count == 0 ? EndBytes : _chunks[0].StartBytes;
@@ -160,8 +160,8 @@ internal sealed class EntryWindow(LogIndex last)
     private (EntryChunk Chunk, int Offset) Find(LogIndex index)
     {
         Invariant.Check(Contains(index));
-        if (index >= _last!.First)
-            return (_last, (int)(index.Value - _last.First.Value));
+        if (index >= _lastChunk!.First)
+            return (_lastChunk, (int)(index.Value - _lastChunk.First.Value));
         (int low, int high) = (0, _chunks.Count - 1);
         while (low < high)
         {

@@ -3,20 +3,20 @@ namespace RaftKv.Raft.Log;
 /// <summary>The core's view of the log: the terms of all entries, the newest entries themselves, and the progress of disk writes.</summary>
 internal sealed class RaftLog
 {
-    private readonly TermRuns _terms;
+    private readonly LogTermMap _terms;
     private readonly EntryWindow _window;
     private readonly List<PendingWrite> _writes = [];
-    private LogIndex _handedOut;
+    private LogIndex _submittedIndex;
 
     // The cumulative bytes through the commit index. It lags if the committed entry was evicted before it was committed.
     private long _committedBytes;
 
     public RaftLog(RaftRestore restored)
     {
-        _terms = new TermRuns(restored.Base, restored.TermRuns, restored.Last);
+        _terms = new LogTermMap(restored.Base, restored.TermRuns, restored.Last);
         _window = new EntryWindow(restored.Last);
-        _handedOut = restored.Last;
-        Durable = restored.Last;
+        _submittedIndex = restored.Last;
+        DurableIndex = restored.Last;
     }
 
     public LogPosition Base => _terms.Base;
@@ -26,12 +26,12 @@ internal sealed class RaftLog
     public LogIndex LastIndex => _terms.Last;
 
     /// <summary>The last index up to which the disk is known to match this log.</summary>
-    public LogIndex Durable { get; private set; }
+    public LogIndex DurableIndex { get; private set; }
 
     /// <summary>The first entry in memory.</summary>
-    public LogIndex WindowFirst => _window.First;
+    public LogIndex FirstInMemory => _window.First;
 
-    public bool HasUnwritten => _handedOut < LastIndex;
+    public bool HasUnwritten => _submittedIndex < LastIndex;
 
     /// <summary>Whether a batch is being written to the disk.</summary>
     public bool IsWriting => _writes.Count > 0;
@@ -40,7 +40,7 @@ internal sealed class RaftLog
     public long BytesInMemory => _window.Bytes;
 
     /// <summary>Bytes of the entries that are not known to be on the disk. They are all in memory.</summary>
-    public long UnwrittenBytes => _window.EndBytes - _window.BytesThrough(Durable);
+    public long UnwrittenBytes => _window.EndBytes - _window.BytesThrough(DurableIndex);
 
     /// <summary>
     /// The bytes of uncommitted entries appended since startup. An entry that is committed after its eviction still counts, until an entry in memory
@@ -52,7 +52,7 @@ internal sealed class RaftLog
 
     public bool Contains(LogPosition position) => _terms.Contains(position);
 
-    public LogPosition LastNotAbove(LogPosition limit) => _terms.LastNotAbove(limit);
+    public LogPosition LastPossibleMatch(LogPosition limit) => _terms.LastPossibleMatch(limit);
 
     public bool InWindow(LogIndex index) => _window.Contains(index);
 
@@ -77,44 +77,44 @@ internal sealed class RaftLog
         else
             _window.ResetTo(index.Previous);
         _committedBytes = Math.Min(_committedBytes, _window.EndBytes);
-        _handedOut = LogIndex.Min(_handedOut, index.Previous);
-        Durable = LogIndex.Min(Durable, index.Previous);
+        _submittedIndex = LogIndex.Min(_submittedIndex, index.Previous);
+        DurableIndex = LogIndex.Min(DurableIndex, index.Previous);
         for (int i = 0; i < _writes.Count; i++)
             _writes[i] = _writes[i] with { Last = LogIndex.Min(_writes[i].Last, index.Previous) };
     }
 
     /// <summary>Returns the entries that are not in any batch yet, and records them under a batch number.</summary>
-    /// <param name="number">The batch's number.</param>
+    /// <param name="readyNumber">The batch's number.</param>
     /// <param name="buffer">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
-    public EntrySlice TakeUnwritten(long number, ref Entry[] buffer)
+    public EntrySlice TakeUnwritten(long readyNumber, ref Entry[] buffer)
     {
         if (!HasUnwritten)
             return default;
-        EntrySlice entries = _window.GetRange(_handedOut.Next, LastIndex, ref buffer);
-        _handedOut = LastIndex;
-        _writes.Add(new PendingWrite(number, LastIndex));
+        EntrySlice entries = _window.GetRange(_submittedIndex.Next, LastIndex, ref buffer);
+        _submittedIndex = LastIndex;
+        _writes.Add(new PendingWrite(readyNumber, LastIndex));
         return entries;
     }
 
-    /// <summary>Records that batches up to a number are durable. Returns true if <see cref="Durable"/> advanced.</summary>
-    public bool Persisted(long number)
+    /// <summary>Records that batches up to a number are durable. Returns true if <see cref="DurableIndex"/> advanced.</summary>
+    public bool OnPersisted(long readyNumber)
     {
-        LogIndex before = Durable;
-        int done = 0;
-        while (done < _writes.Count && _writes[done].Number <= number)
-            Durable = LogIndex.Max(Durable, _writes[done++].Last);
-        if (done == _writes.Count)
+        LogIndex before = DurableIndex;
+        int completedCount = 0;
+        while (completedCount < _writes.Count && _writes[completedCount].ReadyNumber <= readyNumber)
+            DurableIndex = LogIndex.Max(DurableIndex, _writes[completedCount++].Last);
+        if (completedCount == _writes.Count)
             _writes.Clear();
         else
-            _writes.RemoveRange(0, done);
-        Invariant.Check(Durable <= LastIndex);
-        return Durable > before;
+            _writes.RemoveRange(0, completedCount);
+        Invariant.Check(DurableIndex <= LastIndex);
+        return DurableIndex > before;
     }
 
     public EntrySlice Slice(LogIndex first, LogIndex last, long bytesMax) => _window.Slice(first, last, bytesMax);
 
     /// <summary>Updates the byte count for a new commit index.</summary>
-    public void CommittedTo(LogIndex index)
+    public void OnCommitted(LogIndex index)
     {
         if (index == LastIndex)
             _committedBytes = _window.EndBytes;
@@ -128,7 +128,7 @@ internal sealed class RaftLog
     public void ShrinkWindow(long bytesMax, LogIndex through)
     {
         if (_window.Bytes > bytesMax)
-            _window.Shrink(bytesMax, LogIndex.Min(Durable, through));
+            _window.Shrink(bytesMax, LogIndex.Min(DurableIndex, through));
     }
 
     /// <summary>Sets the target size of the window.</summary>
@@ -142,8 +142,8 @@ internal sealed class RaftLog
     public void RewriteAfter(LogPosition newBase)
     {
         _terms.CompactTo(newBase);
-        _handedOut = newBase.Index;
-        Durable = newBase.Index;
+        _submittedIndex = newBase.Index;
+        DurableIndex = newBase.Index;
         _writes.Clear();
     }
 
@@ -152,8 +152,8 @@ internal sealed class RaftLog
         _terms.ResetTo(newBase);
         _window.ResetTo(newBase.Index);
         _committedBytes = _window.EndBytes;
-        _handedOut = newBase.Index;
-        Durable = newBase.Index;
+        _submittedIndex = newBase.Index;
+        DurableIndex = newBase.Index;
         _writes.Clear();
     }
 
@@ -162,10 +162,10 @@ internal sealed class RaftLog
     {
         _terms.Audit();
         _window.Audit(_terms);
-        Invariant.Check(Durable <= _handedOut && _handedOut <= LastIndex);
+        Invariant.Check(DurableIndex <= _submittedIndex && _submittedIndex <= LastIndex);
         for (int i = 0; i < _writes.Count; i++)
-            Invariant.Check(_writes[i].Last <= _handedOut && (i == 0 || _writes[i].Number > _writes[i - 1].Number));
+            Invariant.Check(_writes[i].Last <= _submittedIndex && (i == 0 || _writes[i].ReadyNumber > _writes[i - 1].ReadyNumber));
     }
 
-    private readonly record struct PendingWrite(long Number, LogIndex Last);
+    private readonly record struct PendingWrite(long ReadyNumber, LogIndex Last);
 }

@@ -16,13 +16,13 @@ public static class Changer
         next = current;
         if (current.IsJoint)
             return ChangeError.AlreadyJoint;
-        MemberSets sets = new(current);
-        ChangeError error = Apply(sets, current, changes);
+        MutableConfiguration draft = new(current);
+        ChangeError error = Apply(draft, current, changes);
         if (error != ChangeError.None)
             return error;
-        if (sets.VotersChangedFrom(current.Voters) > 1)
+        if (draft.CountChangedVoters(current.Voters) > 1)
             return ChangeError.NeedsJoint;
-        next = sets.ToConfiguration(autoLeave: false);
+        next = draft.ToConfiguration(autoLeave: false);
         return ChangeError.None;
     }
 
@@ -42,12 +42,12 @@ public static class Changer
             return ChangeError.AlreadyJoint;
         if (current.Voters.IsEmpty)
             return ChangeError.NoVoterLeft;
-        MemberSets sets = new(current);
-        sets.EnterJoint();
-        ChangeError error = Apply(sets, current, changes);
+        MutableConfiguration draft = new(current);
+        draft.EnterJoint();
+        ChangeError error = Apply(draft, current, changes);
         if (error != ChangeError.None)
             return error;
-        next = sets.ToConfiguration(autoLeave);
+        next = draft.ToConfiguration(autoLeave);
         return ChangeError.None;
     }
 
@@ -60,9 +60,9 @@ public static class Changer
         next = current;
         if (!current.IsJoint)
             return ChangeError.NotJoint;
-        MemberSets sets = new(current);
-        sets.LeaveJoint();
-        next = sets.ToConfiguration(autoLeave: false);
+        MutableConfiguration draft = new(current);
+        draft.LeaveJoint();
+        next = draft.ToConfiguration(autoLeave: false);
         return ChangeError.None;
     }
 
@@ -78,13 +78,13 @@ public static class Changer
             return ChangeError.AlreadyJoint;
         if (!format.IsValid || !format.IsAtLeast(current.Format) || format == current.Format)
             return ChangeError.NoNewerFormat;
-        MemberSets sets = new(current);
-        sets.SetFormat(format);
-        next = sets.ToConfiguration(autoLeave: false);
+        MutableConfiguration draft = new(current);
+        draft.SetFormat(format);
+        next = draft.ToConfiguration(autoLeave: false);
         return ChangeError.None;
     }
 
-    private static ChangeError Apply(MemberSets sets, Configuration current, ReadOnlySpan<MemberChange> changes)
+    private static ChangeError Apply(MutableConfiguration draft, Configuration current, ReadOnlySpan<MemberChange> changes)
     {
         foreach (MemberChange change in changes)
         {
@@ -92,15 +92,15 @@ public static class Changer
                 return ChangeError.InvalidMember;
             if (change.Address is not null && !MemberAddress.IsValid(change.Address))
                 return ChangeError.InvalidAddress;
-            if (change.Kind == MemberChangeKind.Readdress && !sets.IsMember(change.Node))
+            if (change.Kind == MemberChangeKind.Readdress && !draft.IsMember(change.Node))
                 return ChangeError.UnknownMember;
-            if (sets.IsWitness(change.Node)
+            if (draft.IsWitness(change.Node)
                 && change.Kind is not (MemberChangeKind.Remove or MemberChangeKind.AddWitness or MemberChangeKind.Readdress))
                 return ChangeError.WitnessHoldsNoData;
             if (change.Kind == MemberChangeKind.AddWitness && current.IsMember(change.Node) && !current.IsWitness(change.Node))
                 return ChangeError.HoldsData;
-            sets.Apply(change);
+            draft.Apply(change);
         }
-        return sets.VoterCount > 0 && sets.HasDataVoter ? ChangeError.None : ChangeError.NoVoterLeft;
+        return draft.VoterCount > 0 && draft.HasDataVoter ? ChangeError.None : ChangeError.NoVoterLeft;
     }
 }

@@ -179,7 +179,7 @@ public sealed class Configuration : IEquatable<Configuration>
     public static Configuration Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
-        return ConfigurationText.Parse(text);
+        return ConfigurationParser.Parse(text);
     }
 
     /// <summary>The text form.</summary>

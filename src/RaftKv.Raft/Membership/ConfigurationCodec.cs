@@ -25,8 +25,8 @@ public static class ConfigurationCodec
     private const byte AutoLeaveFlag = 1;
     private const byte ChangedFlag = 2;
     private const int FormatBytes = 2 * sizeof(ushort);
-    private const int SetCount = 6;
-    private const int PairBytes = 2 * sizeof(long);
+    private const int MemberSetCount = 6;
+    private const int IncarnationBytes = 2 * sizeof(long);
 
     /// <summary>
     /// The first library format in which a configuration can have an identity. Builds without this format cannot read such a configuration.
@@ -37,14 +37,15 @@ public static class ConfigurationCodec
     public static byte[] Encode(Configuration configuration)
     {
         ArgumentNullException.ThrowIfNull(configuration);
-        int members = configuration.Voters.Length + configuration.VotersOutgoing.Length + configuration.Learners.Length
+        int memberCount = configuration.Voters.Length + configuration.VotersOutgoing.Length + configuration.Learners.Length
             + configuration.LearnersNext.Length + configuration.Joining.Length + configuration.Witnesses.Length;
-        int pairs = configuration.Incarnations.Length;
+        int incarnationCount = configuration.Incarnations.Length;
         byte version = configuration.Identity != 0 ? VersionWithIdentity
             : configuration.Format == LogFormat.First ? Version : VersionWithFormat;
-        int start = 2 + (version == Version ? 0 : FormatBytes) + (version == VersionWithIdentity ? sizeof(long) : 0);
+        int headerBytes = 2 + (version == Version ? 0 : FormatBytes) + (version == VersionWithIdentity ? sizeof(long) : 0);
         byte[] bytes =
-            new byte[start + (SetCount + 1) * sizeof(ushort) + members * sizeof(long) + pairs * PairBytes + AddressBytes(configuration)];
+            new byte[headerBytes + (MemberSetCount + 1) * sizeof(ushort) + memberCount * sizeof(long) + incarnationCount * IncarnationBytes
+                + AddressBytes(configuration)];
         bool hasChanged = version == VersionWithIdentity && configuration.HasChanged;
         bytes[0] = version;
         bytes[1] = (byte)((configuration.AutoLeave ? AutoLeaveFlag : 0) | (hasChanged ? ChangedFlag : 0));
@@ -62,7 +63,7 @@ public static class ConfigurationCodec
         WriteSet(ref rest, configuration.LearnersNext);
         WriteSet(ref rest, configuration.Joining);
         WriteSet(ref rest, configuration.Witnesses);
-        WriteCount(ref rest, pairs);
+        WriteCount(ref rest, incarnationCount);
         foreach (MemberIncarnation incarnation in configuration.Incarnations)
         {
             WriteNumber(ref rest, incarnation.Node.Value);
@@ -89,13 +90,13 @@ public static class ConfigurationCodec
         long identity = 0;
         if (version == VersionWithIdentity && !TryReadIdentity(ref rest, format, out identity))
             return false;
-        NodeId[][] sets = new NodeId[SetCount][];
-        for (int i = 0; i < SetCount; i++)
+        NodeId[][] sets = new NodeId[MemberSetCount][];
+        for (int i = 0; i < MemberSetCount; i++)
         {
             if (!TryReadSet(ref rest, out sets[i]))
                 return false;
         }
-        if (!TryReadPairs(ref rest, out MemberIncarnation[] incarnations))
+        if (!TryReadIncarnations(ref rest, out MemberIncarnation[] incarnations))
             return false;
         if (!TryReadAddresses(ref rest, out MemberAddress[] addresses) || !rest.IsEmpty)
             return false;
@@ -215,16 +216,16 @@ public static class ConfigurationCodec
         return true;
     }
 
-    private static bool TryReadPairs(ref ReadOnlySpan<byte> rest, out MemberIncarnation[] pairs)
+    private static bool TryReadIncarnations(ref ReadOnlySpan<byte> rest, out MemberIncarnation[] incarnations)
     {
-        pairs = [];
-        if (!TryReadCount(ref rest, PairBytes, out int count))
+        incarnations = [];
+        if (!TryReadCount(ref rest, IncarnationBytes, out int count))
             return false;
-        pairs = new MemberIncarnation[count];
+        incarnations = new MemberIncarnation[count];
         for (int i = 0; i < count; i++)
         {
-            pairs[i] = new MemberIncarnation(new NodeId(ReadNumber(ref rest)), ReadNumber(ref rest));
-            if (i > 0 && pairs[i].Node <= pairs[i - 1].Node)
+            incarnations[i] = new MemberIncarnation(new NodeId(ReadNumber(ref rest)), ReadNumber(ref rest));
+            if (i > 0 && incarnations[i].Node <= incarnations[i - 1].Node)
                 return false;
         }
         return true;

@@ -9,7 +9,7 @@ namespace RaftKv.Raft.Membership;
 /// </remarks>
 public static class JointQuorum
 {
-    private const int StackVoters = 32;
+    private const int StackallocVotersMax = 32;
 
     /// <summary>The last index that a quorum is known to hold.</summary>
     /// <param name="configuration">The configuration that defines the quorum.</param>
@@ -30,7 +30,7 @@ public static class JointQuorum
     {
         if (voters.IsEmpty)
             return new LogIndex(long.MaxValue);
-        Span<long> indexes = voters.Length <= StackVoters ? stackalloc long[voters.Length] : new long[voters.Length];
+        Span<long> indexes = voters.Length <= StackallocVotersMax ? stackalloc long[voters.Length] : new long[voters.Length];
         for (int i = 0; i < voters.Length; i++)
         {
             // Insertion sort, because groups are small and this runs for every acknowledgement.

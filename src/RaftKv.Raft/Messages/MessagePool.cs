@@ -13,7 +13,7 @@ internal sealed class MessagePool(RaftOptions options)
     private BoundedPool<Heartbeat> _heartbeats = new(MessagesMax);
     private BoundedPool<HeartbeatResponse> _heartbeatResponses = new(MessagesMax);
 
-    public AppendRequest Append(NodeId to, Term term, LogPosition previous, LogIndex commit, in EntrySlice slice)
+    public AppendRequest RentAppendRequest(NodeId to, Term term, LogPosition previous, LogIndex commit, in EntrySlice slice)
     {
         AppendRequest message = _appends.Take() ?? new AppendRequest(options);
         message.Readdress(to, term);
@@ -21,7 +21,7 @@ internal sealed class MessagePool(RaftOptions options)
         return message;
     }
 
-    public AppendResponse Acknowledge(NodeId to, Term term, LogIndex match)
+    public AppendResponse RentAppendResponse(NodeId to, Term term, LogIndex match)
     {
         AppendResponse message = _acknowledgements.Take() ?? new AppendResponse(options);
         message.Readdress(to, term);
@@ -29,7 +29,7 @@ internal sealed class MessagePool(RaftOptions options)
         return message;
     }
 
-    public Heartbeat Heartbeat(NodeId to, Term term, LogIndex commit, long round, bool quiesce)
+    public Heartbeat RentHeartbeat(NodeId to, Term term, LogIndex commit, long round, bool quiesce)
     {
         Heartbeat message = _heartbeats.Take() ?? new Heartbeat(options);
         message.Readdress(to, term);
@@ -37,7 +37,7 @@ internal sealed class MessagePool(RaftOptions options)
         return message;
     }
 
-    public HeartbeatResponse HeartbeatAck(NodeId to, Term term, long round)
+    public HeartbeatResponse RentHeartbeatResponse(NodeId to, Term term, long round)
     {
         HeartbeatResponse message = _heartbeatResponses.Take() ?? new HeartbeatResponse(options);
         message.Readdress(to, term);

@@ -17,7 +17,7 @@ public sealed class Ready
     private PersistBatch? _batch;
     private bool _hasPersist;
     private ReusableList<Message> _sendNow;
-    private ReusableList<Message> _afterPersist;
+    private ReusableList<Message> _sendAfterPersist;
     private ReadOnlyMemory<Entry> _apply;
     private EntryChunk? _applyChunk;
     private ReadyExtras? _extras;
@@ -38,7 +38,7 @@ public sealed class Ready
     /// <summary>
     /// Messages, such as votes and acknowledgements, that must not be sent until this and every earlier <see cref="Persist"/> is durable.
     /// </summary>
-    public ReadOnlyMemory<Message> SendAfterPersist => Validated._afterPersist.Items;
+    public ReadOnlyMemory<Message> SendAfterPersist => Validated._sendAfterPersist.Items;
 
     /// <summary>Entries to apply, in order. They are committed and locally durable. Each is delivered exactly once between restarts.</summary>
     public ReadOnlyMemory<Entry> Apply => Validated._apply;
@@ -59,7 +59,7 @@ public sealed class Ready
     public ReadOnlyMemory<RaftEvent> Events => Validated._extras?.Events ?? default;
 
     /// <summary>Whether it has no messages, results or events yet.</summary>
-    internal bool IsEmpty => _sendNow.Count == 0 && _afterPersist.Count == 0 && _extras is null or { IsEmpty: true };
+    internal bool IsEmpty => _sendNow.Count == 0 && _sendAfterPersist.Count == 0 && _extras is null or { IsEmpty: true };
 
     internal ReadyExtras Extras => _extras ??= new ReadyExtras();
 
@@ -71,16 +71,16 @@ public sealed class Ready
 
     internal void Send(Message message) => _sendNow.Add(message);
 
-    internal void SendAfterPersisting(Message message) => _afterPersist.Add(message);
+    internal void SendAfterPersisting(Message message) => _sendAfterPersist.Add(message);
 
     /// <summary>Makes the deferred messages sendable immediately. Called when no disk write is pending.</summary>
-    internal void ReleaseAfterPersist()
+    internal void SendDeferredMessagesNow()
     {
-        if (_afterPersist.Count > 0)
-            _sendNow.MoveFrom(ref _afterPersist);
+        if (_sendAfterPersist.Count > 0)
+            _sendNow.MoveFrom(ref _sendAfterPersist);
     }
 
-    internal void Begin() => _isReturned = false;
+    internal void MarkInUse() => _isReturned = false;
 
     internal void SetNumber(long number) => _number = number;
 
@@ -91,18 +91,18 @@ public sealed class Ready
         _hasPersist = true;
     }
 
-    internal void SetApply(in EntrySlice page)
+    internal void SetApply(in EntrySlice batch)
     {
-        page.Chunk?.Pin();
-        _apply = page.Entries;
-        _applyChunk = page.Chunk;
+        batch.Chunk?.Pin();
+        _apply = batch.Entries;
+        _applyChunk = batch.Chunk;
     }
 
     /// <summary>Discards the collected messages and results.</summary>
     internal void Clear()
     {
         _sendNow.Clear();
-        _afterPersist.Clear();
+        _sendAfterPersist.Clear();
         _extras?.Clear();
     }
 
@@ -112,7 +112,7 @@ public sealed class Ready
         _ = Validated;
         foreach (Message message in _sendNow.Span)
             messages.Return(message);
-        foreach (Message message in _afterPersist.Span)
+        foreach (Message message in _sendAfterPersist.Span)
             messages.Return(message);
         Clear();
         if (_hasPersist)

@@ -6,14 +6,14 @@ namespace RaftKv.Raft;
 internal sealed class ReadyOutbox(MessagePool messages)
 {
     // The pool size. It exceeds the number in flight while the disk keeps up, and limits the memory of idle groups.
-    private const int ReadysMax = 32;
+    private const int PoolSizeMax = 32;
 
-    private BoundedPool<Ready> _free = new(ReadysMax);
+    private BoundedPool<Ready> _free = new(PoolSizeMax);
     private Ready? _next;
 
     public bool IsEmpty => _next is null or { IsEmpty: true };
 
-    private Ready Next => _next ??= Begin();
+    private Ready Next => _next ??= RentReady();
 
     public void Send(Message message) => Next.Send(message);
 
@@ -46,10 +46,10 @@ internal sealed class ReadyOutbox(MessagePool messages)
 
     public void Clear() => _next?.Clear();
 
-    private Ready Begin()
+    private Ready RentReady()
     {
         Ready ready = _free.Take() ?? new Ready(this);
-        ready.Begin();
+        ready.MarkInUse();
         return ready;
     }
 }

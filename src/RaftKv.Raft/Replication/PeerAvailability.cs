@@ -16,7 +16,7 @@ internal sealed class PeerAvailability
     /// <summary>Records that the peer has timed out or its process is gone. It counts as down until it responds and completes a round.</summary>
     public void MarkLost() => (IsDown, _isLost) = (true, true);
 
-    public void Responded() => _isLost = false;
+    public void OnResponse() => _isLost = false;
 
     /// <param name="match">The last entry that is durable on the peer.</param>
     /// <param name="durable">The last entry that is durable on the leader.</param>

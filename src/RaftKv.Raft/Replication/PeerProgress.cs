@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Replication;
 /// </remarks>
 internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options)
 {
-    private WriteLatency _latency;
+    private WriteLatencyEstimator _latency;
 
     public NodeId Id { get; } = id;
 
@@ -41,7 +41,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public bool HasResponded { get; set; }
 
     /// <summary>The last confirmation round that the peer echoed.</summary>
-    public long Round { get; set; }
+    public long AcknowledgedRound { get; set; }
 
     /// <summary>The commit index that the peer will know once all sent messages arrive.</summary>
     public LogIndex CommitSent { get; set; }
@@ -50,16 +50,16 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public bool ProbeSent { get; set; }
 
     /// <summary>The first index of the log read in flight for this peer, or zero if there is none.</summary>
-    public LogIndex Fetching { get; set; }
+    public LogIndex PendingLogReadIndex { get; set; }
 
     /// <summary>The value of <see cref="Match"/> at the last heartbeat. If it has not advanced since then, a message may have been lost.</summary>
     public LogIndex MatchAtHeartbeat { get; set; }
 
     /// <summary>The number of heartbeats since the peer's last snapshot report.</summary>
-    public int HeartbeatsSinceReport { get; set; }
+    public int HeartbeatsSinceSnapshotReport { get; set; }
 
     /// <summary>How long the peer takes to acknowledge entries.</summary>
-    public WriteLatency Latency => _latency;
+    public WriteLatencyEstimator Latency => _latency;
 
     public PeerAvailability Availability { get; } = new();
 
@@ -72,7 +72,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
 
     public void Tick() => _latency.Tick(isWaiting: ProbeSent || Inflight.Count > 0);
 
-    public void Sent(LogIndex last, long bytes)
+    public void OnSent(LogIndex last, long bytes)
     {
         if (State == PeerState.Probe)
         {
@@ -85,13 +85,13 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     }
 
     /// <summary>Records that the peer's log is durable up to an index. Returns true if <see cref="Match"/> advanced.</summary>
-    public bool Acknowledged(LogIndex match)
+    public bool OnAcknowledged(LogIndex match)
     {
         bool hasAdvanced = match > Match;
         if (hasAdvanced)
         {
             Match = match;
-            _latency.Completed();
+            _latency.OnWriteCompleted();
         }
         if (State != PeerState.Replicate)
             Become(PeerState.Replicate);
@@ -104,7 +104,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     /// Handles the rejection of an append that followed <paramref name="previous"/>, by moving <see cref="Next"/> back (Raft 5.3). Returns false if
     /// the rejection is stale.
     /// </summary>
-    public bool Rejected(LogIndex previous, LogIndex matchHint)
+    public bool OnRejected(LogIndex previous, LogIndex matchHint)
     {
         if (State == PeerState.Snapshot || previous <= Match)
             return false;
@@ -125,18 +125,18 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public void BeginSnapshot()
     {
         Become(PeerState.Snapshot);
-        HeartbeatsSinceReport = 0;
+        HeartbeatsSinceSnapshotReport = 0;
     }
 
     /// <summary>Resumes probing after a snapshot failed or timed out.</summary>
-    public void SnapshotEnded()
+    public void AbortSnapshot()
     {
         if (State == PeerState.Snapshot)
             Become(PeerState.Probe);
     }
 
     /// <summary>Resumes probing from <see cref="Match"/>, because a message may have been lost.</summary>
-    public void Unreachable()
+    public void OnUnreachable()
     {
         if (State == PeerState.Replicate)
             Become(PeerState.Probe);
@@ -154,7 +154,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     {
         State = next;
         ProbeSent = false;
-        Fetching = LogIndex.Zero;
+        PendingLogReadIndex = LogIndex.Zero;
         Inflight.Clear();
         if (next != PeerState.Snapshot)
             Next = Match.Next;

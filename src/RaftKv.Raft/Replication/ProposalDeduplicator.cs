@@ -13,7 +13,7 @@ internal sealed class ProposalDeduplicator
 
     public bool TryMarkSeen(NodeId origin, long session, long requestId)
     {
-        TrackedSession tracked = Find(origin, session) is { } index ? MoveToEnd(index) : Begin(origin, session);
+        TrackedSession tracked = Find(origin, session) is { } index ? MoveToEnd(index) : AddSession(origin, session);
         return tracked.Window.TryMarkSeen(requestId);
     }
 
@@ -42,14 +42,14 @@ internal sealed class ProposalDeduplicator
         return tracked;
     }
 
-    private TrackedSession Begin(NodeId origin, long session)
+    private TrackedSession AddSession(NodeId origin, long session)
     {
         if (_sessions.Count == SessionsMax)
             _sessions.RemoveAt(0);
-        TrackedSession tracked = new(origin, session, new RequestWindow());
+        TrackedSession tracked = new(origin, session, new SeenRequestIdWindow());
         _sessions.Add(tracked);
         return tracked;
     }
 
-    private sealed record TrackedSession(NodeId Origin, long Session, RequestWindow Window);
+    private sealed record TrackedSession(NodeId Origin, long Session, SeenRequestIdWindow Window);
 }

@@ -25,7 +25,7 @@ internal static class AppendHandler
             Reject(protocol, request);
             return ReceiveStatus.Accepted;
         }
-        if (protocol.IsFull && !request.Entries.IsEmpty)
+        if (protocol.IsWriteBacklogFull && !request.Entries.IsEmpty)
             return ReceiveStatus.NoRoom;
         LogIndex last = AppendEntries(protocol, request);
         protocol.RecordMatch(last);
@@ -51,13 +51,13 @@ internal static class AppendHandler
         position.Index <= protocol.Commit || protocol.Log.Contains(position);
 
     private static void Acknowledge(Protocol protocol, AppendRequest request, LogIndex match) =>
-        protocol.SendAfterPersist(protocol.Messages.Acknowledge(request.From, protocol.Term, match));
+        protocol.SendAfterPersist(protocol.Messages.RentAppendResponse(request.From, protocol.Term, match));
 
     private static void Reject(Protocol protocol, AppendRequest request) =>
         protocol.Send(new AppendRejection
         {
             Header = protocol.HeaderTo(request.From),
             Previous = request.Previous.Index,
-            Hint = protocol.Log.LastNotAbove(request.Previous),
+            Hint = protocol.Log.LastPossibleMatch(request.Previous),
         });
 }

@@ -13,14 +13,14 @@ internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : Role
     public VoteTally? Votes => votes;
 
     /// <summary>The ticks since this campaign started.</summary>
-    protected int Ticks { get; private set; }
+    protected int ElapsedTicks { get; private set; }
 
     /// <summary>The ticks by which this campaign may exceed the election timeout.</summary>
-    protected virtual int ExtraTicks => 0;
+    protected virtual int ExtraTimeoutTicks => 0;
 
     public override void Tick()
     {
-        if (++Ticks < Protocol.ElectionTimeout + ExtraTicks)
+        if (++ElapsedTicks < Protocol.ElectionTimeout + ExtraTimeoutTicks)
             return;
         if (Protocol.MayLead)
             Campaign();
@@ -49,7 +49,7 @@ internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : Role
     protected void CountVote(NodeId voter, bool granted)
     {
         Invariant.Check(Protocol.Role == this);
-        VoteResult? result = Votes?.Count(voter, granted, Protocol.Configuration);
+        VoteResult? result = Votes?.RecordVote(voter, granted, Protocol.Configuration);
         if (result == VoteResult.Won)
             Protocol.Become(Role.Leader, Protocol.Term, Protocol.Self);
         else if (result == VoteResult.Lost && Kind == Role.Candidate)

@@ -3,10 +3,10 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Requests votes (Raft 5.2). The candidate's own vote counts only once it is durable, or a restart could let it vote twice.</summary>
-internal sealed class CandidateRole(Protocol protocol, bool transfer) : CampaignRole(protocol, new VoteTally())
+internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer) : CampaignRole(protocol, new VoteTally())
 {
     // The ticks after which a contested election is treated as a split vote. A winner would normally have emerged by then.
-    private const int SplitTicks = 2;
+    private const int SplitVoteTicks = 2;
 
     // The best other candidate in this term, or null if none is known.
     private CandidateRank? _rival;
@@ -16,7 +16,7 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     public override Role Kind => Role.Candidate;
 
     // Extend the timeout by this member's own flush time, because the voters' disks are probably just as slow.
-    protected override int ExtraTicks => Protocol.FlushAllowance(Math.Max(0, _flushTicks - 1));
+    protected override int ExtraTimeoutTicks => Protocol.FlushAllowanceTicks(Math.Max(0, _flushTicks - 1));
 
     public override void Enter()
     {
@@ -31,7 +31,7 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
             {
                 Header = Protocol.HeaderTo(member),
                 Last = Protocol.Log.Last,
-                Transfer = transfer,
+                Transfer = isLeadershipTransfer,
             });
         }
     }
@@ -47,14 +47,14 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
             return;
         base.Tick();
         bool isBest = _rival is { } rival && new CandidateRank(Protocol.Self, Protocol.Log.Last).Beats(rival);
-        if (Protocol.Role == this && isBest && Ticks >= SplitTicks + ExtraTicks + Protocol.Options.ElectionDelayTicks)
+        if (Protocol.Role == this && isBest && ElapsedTicks >= SplitVoteTicks + ExtraTimeoutTicks + Protocol.Options.ElectionDelayTicks)
             Campaign();
     }
 
     /// <summary>Records another candidate in the same term.</summary>
     public void RecordRival(CandidateRank rival) => _rival = _rival is { } best && best.Beats(rival) ? best : rival;
 
-    public override void Persisted()
+    public override void OnPersisted()
     {
         if (Protocol.IsVoteDurable)
             CountVote(Protocol.Self, granted: true);

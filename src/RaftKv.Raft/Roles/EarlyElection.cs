@@ -13,7 +13,7 @@ internal sealed class EarlyElection(Protocol protocol)
     // The leader that is gone. It is reset when a leader's message arrives or a new term begins.
     private NodeId _goneLeader;
     private long _campaignAt;
-    private CandidateRank? _best;
+    private CandidateRank? _bestCandidate;
 
     /// <summary>
     /// Whether an early election is in progress. It lasts until voters without evidence, such as those of an earlier release, have timed out too.
@@ -30,16 +30,16 @@ internal sealed class EarlyElection(Protocol protocol)
     private bool IsAllowed => protocol.Options is { PreVote: true, CheckQuorum: true, LeaseReads: false };
 
     /// <inheritdoc cref="RaftCore.ReportGone"/>
-    public void Report(NodeId peer)
+    public void ReportGone(NodeId peer)
     {
         // Request pre-votes again. A voter that does not campaign, such as a witness, may have detected the loss since the last request.
         if (IsRunning && peer == _goneLeader)
-            (protocol.Role as PreCandidateRole)?.RequestFromAll();
+            (protocol.Role as PreCandidateRole)?.BroadcastPreVoteRequests();
         if (!IsAllowed || protocol.Role.Kind != Role.Follower || protocol.Leader == NodeId.None || peer != protocol.Leader)
             return;
         protocol.Quiescence.RecordActivity();
         protocol.LostLeader = peer;
-        (_goneLeader, _campaignAt, _best) = (peer, protocol.Now + protocol.Options.ElectionDelayTicks, null);
+        (_goneLeader, _campaignAt, _bestCandidate) = (peer, protocol.Now + protocol.Options.ElectionDelayTicks, null);
         protocol.Become(IsDue && protocol.MayLead ? Role.PreCandidate : Role.Follower, protocol.Term, NodeId.None);
     }
 
@@ -54,12 +54,12 @@ internal sealed class EarlyElection(Protocol protocol)
         if (protocol.Role is PreCandidateRole preCandidate && new CandidateRank(protocol.Self, protocol.Log.Last).Beats(rival))
         {
             // Ask the rival again. It ignored the first request if it had not yet detected the loss of the leader.
-            preCandidate.RequestFrom(rival.Id);
+            preCandidate.RequestPreVote(rival.Id);
             return false;
         }
-        if (_best is { } best && best.Beats(rival))
+        if (_bestCandidate is { } best && best.Beats(rival))
             return false;
-        _best = rival;
+        _bestCandidate = rival;
         if (protocol.Role is PreCandidateRole)
             protocol.Become(Role.Follower, protocol.Term, NodeId.None);
         return true;

@@ -7,8 +7,8 @@ namespace RaftKv.Raft.Roles;
 /// <summary>Follows a leader, and forwards proposals and reads to it. Starts an election if the leader's messages stop (Raft 5.2).</summary>
 internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
 {
-    private readonly ForwardedProposals _proposals = new(protocol.Options.ForwardedProposalsMax, 2 * protocol.Options.ElectionTicks);
-    private readonly ForwardedReads _reads = new(2 * protocol.Options.ElectionTicks, protocol.NextReadSequence);
+    private readonly ForwardedProposalQueue _proposals = new(protocol.Options.ForwardedProposalsMax, 2 * protocol.Options.ElectionTicks);
+    private readonly ForwardedReadQueue _reads = new(2 * protocol.Options.ElectionTicks, protocol.NextReadSequence);
     private int _ticksSinceContact;
 
     public override Role Kind => Role.Follower;
@@ -26,10 +26,10 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     {
         DropReads(_reads.TakeAll());
         CompleteProposals(_proposals.TakeUnsentIds(), ProposeStatus.NoLeader);
-        CompleteProposals(_proposals.TakeAwaited(), ProposeStatus.Unknown);
+        CompleteProposals(_proposals.TakeInFlightIds(), ProposeStatus.Unknown);
     }
 
-    public override void OnLeaderChanged() => _reads.LeaderChanged();
+    public override void OnLeaderChanged() => _reads.OnLeaderChanged();
 
     public override void Tick()
     {
@@ -68,7 +68,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
             case MessageKind.TimeoutNow:
                 if (!Protocol.MayLead)
                     return ReceiveStatus.NotForThisRole;
-                Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None, transfer: true);
+                Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None, isLeadershipTransfer: true);
                 return ReceiveStatus.Accepted;
             case MessageKind.ReadIndexResponse:
                 return Receive((ReadIndexResponse)message);
@@ -99,7 +99,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         return ReadStatus.Waiting;
     }
 
-    public override TransferStatus Transfer(NodeId target)
+    public override TransferStatus TransferLeadership(NodeId target)
     {
         if (Protocol.Leader == NodeId.None)
             return TransferStatus.NoLeader;
@@ -164,7 +164,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (!lostEntries)
             Protocol.CommitTo(LogIndex.Min(heartbeat.Commit, Protocol.MatchedIndex));
         if (heartbeat.Round > 0)
-            Protocol.Send(Protocol.Messages.HeartbeatAck(heartbeat.From, Protocol.Term, heartbeat.Round));
+            Protocol.Send(Protocol.Messages.RentHeartbeatResponse(heartbeat.From, Protocol.Term, heartbeat.Round));
         if (heartbeat.Quiesce)
             QuiesceOrRespond(heartbeat);
         return lostEntries ? ReceiveStatus.IndexPastEnd : ReceiveStatus.Accepted;
@@ -175,9 +175,9 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     {
         bool isIdle = _reads.Count == 0 && _proposals.IsEmpty;
         if (isIdle && heartbeat.Commit == Protocol.Log.LastIndex && Protocol.IsFullyApplied)
-            Protocol.Quiescence.Begin();
+            Protocol.Quiescence.Quiesce();
         else
-            Protocol.Send(Protocol.Messages.HeartbeatAck(heartbeat.From, Protocol.Term, round: 0));
+            Protocol.Send(Protocol.Messages.RentHeartbeatResponse(heartbeat.From, Protocol.Term, round: 0));
     }
 
     private ReceiveStatus Receive(ReadIndexResponse response)

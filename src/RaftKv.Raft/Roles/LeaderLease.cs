@@ -7,15 +7,15 @@ namespace RaftKv.Raft.Roles;
 internal sealed class LeaderLease(Protocol protocol)
 {
     // Allows for rounding: up to one tick when the round was sent, and up to one tick now.
-    private const int TickRoundings = 2;
+    private const int RoundingMarginTicks = 2;
     private const long Never = long.MinValue / 2;
 
     private readonly Queue<SentRound> _sent = new();
-    private long _heldSince = Never;
+    private long _renewedAtTick = Never;
 
-    public bool IsHeld => protocol.Now - _heldSince + TickRoundings + protocol.Options.LeaseDriftTicks <= protocol.Options.ElectionTicks;
+    public bool IsHeld => protocol.Now - _renewedAtTick + RoundingMarginTicks + protocol.Options.LeaseDriftTicks <= protocol.Options.ElectionTicks;
 
-    public void Sent(long round)
+    public void OnRoundSent(long round)
     {
         _sent.Enqueue(new SentRound(round, protocol.Now));
         if (_sent.Count > 2 * protocol.Options.ElectionTicks)
@@ -26,13 +26,13 @@ internal sealed class LeaderLease(Protocol protocol)
     public void End()
     {
         _sent.Clear();
-        _heldSince = Never;
+        _renewedAtTick = Never;
     }
 
-    public void Confirmed(long round)
+    public void OnRoundConfirmed(long round)
     {
         while (_sent.TryPeek(out SentRound sent) && sent.Round <= round)
-            _heldSince = _sent.Dequeue().Tick;
+            _renewedAtTick = _sent.Dequeue().Tick;
     }
 
     private readonly record struct SentRound(long Round, long Tick);

@@ -9,11 +9,11 @@ namespace RaftKv.Raft.Roles;
 internal sealed class LeaderRole : RoleState
 {
     // How much faster a successor's disk must be. Equal disks can differ by a factor of two, because a write may wait for the previous flush.
-    private const int FasterFactor = 3;
+    private const int SuccessorDiskSpeedFactor = 3;
 
     private readonly Replicator _replicator;
-    private readonly ReadConfirmation _reads;
-    private readonly LeaderMembership _membership;
+    private readonly ReadIndexCoordinator _reads;
+    private readonly LeaderMembershipManager _membership;
     private readonly LeadershipTransfer _transfer;
     private readonly ProposalDeduplicator _deduplicator;
     private int _ticksSinceHeartbeat;
@@ -24,9 +24,9 @@ internal sealed class LeaderRole : RoleState
     {
         _deduplicator = protocol.Deduplicator = new ProposalDeduplicator();
         _replicator = new Replicator(protocol);
-        _membership = new LeaderMembership(protocol, _replicator);
+        _membership = new LeaderMembershipManager(protocol, _replicator);
         _transfer = new LeadershipTransfer(protocol, _replicator);
-        _reads = new ReadConfirmation(protocol, _replicator, _transfer);
+        _reads = new ReadIndexCoordinator(protocol, _replicator, _transfer);
     }
 
     public override Role Kind => Role.Leader;
@@ -62,17 +62,17 @@ internal sealed class LeaderRole : RoleState
         _ticksSinceQuorumCheck = 0;
         foreach (PeerProgress peer in _replicator.Peers)
             (peer.LastContactAt, peer.HasResponded) = (Protocol.Now, false);
-        _reads.NextRound();
+        _reads.StartHeartbeatRound();
     }
 
-    public override void ConfigurationChanged()
+    public override void OnConfigurationChanged()
     {
         _replicator.SyncPeers();
-        _membership.ConfigurationChanged();
-        _transfer.ConfigurationChanged();
+        _membership.OnConfigurationChanged();
+        _transfer.OnConfigurationChanged();
     }
 
-    public override void PeerFormatsChanged() => _membership.PeerFormatsChanged();
+    public override void OnPeerFormatsChanged() => _membership.OnPeerFormatsChanged();
 
     public override void OnDiskLost(NodeId node, long incarnation) => _membership.OnDiskLost(node, incarnation);
 
@@ -80,17 +80,18 @@ internal sealed class LeaderRole : RoleState
     {
         _replicator.Tick();
         // Hand over only if a new leader can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
-        int fastTicks = Protocol.DiskLatency.WaitingTicks / FasterFactor;
-        if (Protocol.IsDiskStuck && _replicator.HasQuorumWithin(fastTicks) && _transfer.FindBestTarget(fastTicks) is { } successor)
+        int latencyTicksMax = Protocol.DiskLatency.WaitingTicks / SuccessorDiskSpeedFactor;
+        if (Protocol.IsDiskStuck && _replicator.HasQuorumRespondingWithin(latencyTicksMax)
+            && _transfer.FindBestTarget(latencyTicksMax) is { } successor)
         {
             Protocol.Outbox.Add(new DiskStuck { Term = Protocol.Term });
-            HandOver(successor);
+            StepDown(successor);
             return;
         }
         if (++_ticksSinceQuorumCheck >= Protocol.Options.ElectionTicks)
         {
             _ticksSinceQuorumCheck = 0;
-            if (!_replicator.TakeQuorumActive() && Protocol.Options.CheckQuorum)
+            if (!_replicator.CheckQuorumAndReset() && Protocol.Options.CheckQuorum)
             {
                 Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
                 return;
@@ -105,10 +106,10 @@ internal sealed class LeaderRole : RoleState
         if (MayQuiesce())
             QuiesceGroup();
         else
-            _reads.NextRound();
+            _reads.StartHeartbeatRound();
     }
 
-    public override void Persisted() => Protocol.CommitTo(_replicator.Committed());
+    public override void OnPersisted() => Protocol.CommitTo(_replicator.ComputeCommitIndex());
 
     public override void Pump()
     {
@@ -117,8 +118,8 @@ internal sealed class LeaderRole : RoleState
             _membership.Pump();
         _replicator.Pump();
         _transfer.Pump();
-        if (_membership.IsRemoved)
-            HandOver(_transfer.FindBestTarget(latencyTicksMax: null));
+        if (_membership.IsLeaderRemoved)
+            StepDown(_transfer.FindBestTarget(latencyTicksMax: null));
     }
 
     public override ProposeResult Propose(ReadOnlySpan<Proposal> proposals)
@@ -132,7 +133,7 @@ internal sealed class LeaderRole : RoleState
         return new ProposeResult(ProposeStatus.Appended, first, Protocol.Self);
     }
 
-    public override ChangeResult Change(ReadOnlySpan<MemberChange> changes, ChangeMode mode) =>
+    public override ChangeResult ChangeMembership(ReadOnlySpan<MemberChange> changes, ChangeMode mode) =>
         _transfer.IsInProgress
             ? new ChangeResult(ChangeStatus.Transferring, ChangeError.None, default, Protocol.Self)
             : _membership.Change(changes, mode);
@@ -149,13 +150,13 @@ internal sealed class LeaderRole : RoleState
 
     public override CampaignStatus CampaignNow() => CampaignStatus.LeadsAlready;
 
-    public override TransferStatus Transfer(NodeId target) => _transfer.Start(target);
+    public override TransferStatus TransferLeadership(NodeId target) => _transfer.Start(target);
 
     public override TransferCancelStatus CancelTransfer() => _transfer.Cancel();
 
-    public override ReadStatus Read(long requestId) => _reads.Add(new LeaderRead(Protocol.Self, Protocol.Options.Session, requestId));
+    public override ReadStatus Read(long requestId) => _reads.Add(new LeaderReadRequest(Protocol.Self, Protocol.Options.Session, requestId));
 
-    public override void LogRead(LogRange range, ReadOnlyMemory<Entry> entries) => _replicator.LogRead(range, entries);
+    public override void OnLogRead(LogRange range, ReadOnlyMemory<Entry> entries) => _replicator.OnLogRead(range, entries);
 
     public override ReceiveStatus Receive(Message message)
     {
@@ -163,13 +164,13 @@ internal sealed class LeaderRole : RoleState
         {
             case MessageKind.ReadIndexRequest:
                 ReadIndexRequest read = (ReadIndexRequest)message;
-                return _reads.Add(new LeaderRead(read.From, read.Session, read.Sequence)) == ReadStatus.Waiting
+                return _reads.Add(new LeaderReadRequest(read.From, read.Session, read.Sequence)) == ReadStatus.Waiting
                     ? ReceiveStatus.Accepted
                     : ReceiveStatus.NotForThisRole;
             case MessageKind.ProposeRequest:
                 return Receive((ProposeRequest)message);
             case MessageKind.TransferRequest:
-                return Transfer(((TransferRequest)message).Target) == TransferStatus.Started
+                return TransferLeadership(((TransferRequest)message).Target) == TransferStatus.Started
                     ? ReceiveStatus.Accepted
                     : ReceiveStatus.NotForThisRole;
             case MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer:
@@ -181,7 +182,7 @@ internal sealed class LeaderRole : RoleState
         if (peer is null)
             return ReceiveStatus.UnknownSender;
         (peer.LastContactAt, peer.HasResponded) = (Protocol.Now, true);
-        peer.Availability.Responded();
+        peer.Availability.OnResponse();
         if (peer.Incarnation != message.Incarnation)
         {
             peer.Incarnation = message.Incarnation;
@@ -211,11 +212,11 @@ internal sealed class LeaderRole : RoleState
     {
         _reads.EndLease();
         _replicator.BroadcastQuiesce();
-        Protocol.Quiescence.Begin();
+        Protocol.Quiescence.Quiesce();
     }
 
     // Steps down. A successor that has the whole log is told to campaign, which saves an election timeout (thesis 3.10).
-    private void HandOver(NodeId? successor)
+    private void StepDown(NodeId? successor)
     {
         if (successor is { } target)
             _transfer.Start(target);
@@ -228,16 +229,16 @@ internal sealed class LeaderRole : RoleState
         if (response.Match > Protocol.Log.LastIndex)
             return ReceiveStatus.IndexPastEnd;
         peer.Active = true;
-        if (_replicator.Acknowledged(peer, response.Match) && response.Match > Protocol.Commit)
-            Protocol.CommitTo(_replicator.Committed());
+        if (_replicator.OnAcknowledged(peer, response.Match) && response.Match > Protocol.Commit)
+            Protocol.CommitTo(_replicator.ComputeCommitIndex());
         return ReceiveStatus.Accepted;
     }
 
     private ReceiveStatus Receive(PeerProgress peer, AppendRejection rejection)
     {
         peer.Active = true;
-        LogIndex matchHint = Protocol.Log.LastNotAbove(rejection.Hint).Index;
-        return peer.Rejected(rejection.Previous, matchHint) ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
+        LogIndex matchHint = Protocol.Log.LastPossibleMatch(rejection.Hint).Index;
+        return peer.OnRejected(rejection.Previous, matchHint) ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
     }
 
     private ReceiveStatus Receive(PeerProgress peer, HeartbeatResponse response)
@@ -245,8 +246,8 @@ internal sealed class LeaderRole : RoleState
         if (response.Round > _reads.Round)
             return ReceiveStatus.Malformed;
         peer.Active = true;
-        peer.Round = Math.Max(peer.Round, response.Round);
-        _reads.Confirm();
+        peer.AcknowledgedRound = Math.Max(peer.AcknowledgedRound, response.Round);
+        _reads.CompleteConfirmedReads();
         return ReceiveStatus.Accepted;
     }
 
@@ -256,7 +257,7 @@ internal sealed class LeaderRole : RoleState
         if (peer.State != PeerState.Snapshot)
             return ReceiveStatus.Stale;
         // If the transfer failed, the next heartbeat repeats the offer, as it does when no report arrives.
-        peer.HeartbeatsSinceReport = 0;
+        peer.HeartbeatsSinceSnapshotReport = 0;
         return ReceiveStatus.Accepted;
     }
 
@@ -294,7 +295,7 @@ internal sealed class LeaderRole : RoleState
             if (proposal.Payload.Length > Protocol.Options.EntryBytesMax)
                 return ProposeStatus.TooLarge;
         }
-        bool isFull = Protocol.IsFull || Protocol.Log.UncommittedBytes >= Protocol.Options.UncommittedBytesMax;
+        bool isFull = Protocol.IsWriteBacklogFull || Protocol.Log.UncommittedBytes >= Protocol.Options.UncommittedBytesMax;
         return isFull ? ProposeStatus.Busy : ProposeStatus.Appended;
     }
 

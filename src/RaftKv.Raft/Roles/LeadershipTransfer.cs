@@ -30,8 +30,8 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
         if (target == _target)
             return TransferStatus.Started;
         // Allow time for the target to flush its log and its vote. Writes wait meanwhile, so allow no more than this leader's own flush latency.
-        int flushTicks = Math.Min(protocol.DiskLatency.WholeTicks, replicator.Find(target)?.Latency.WholeTicks ?? 0);
-        (_target, _ticksLeft, _isTimeoutNowSent) = (target, protocol.Options.ElectionTicks + protocol.FlushAllowance(flushTicks), false);
+        int flushTicks = Math.Min(protocol.DiskLatency.CompletedWriteTicks, replicator.Find(target)?.Latency.CompletedWriteTicks ?? 0);
+        (_target, _ticksLeft, _isTimeoutNowSent) = (target, protocol.Options.ElectionTicks + protocol.FlushAllowanceTicks(flushTicks), false);
         return TransferStatus.Started;
     }
 
@@ -64,7 +64,7 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
             Abort();
     }
 
-    public void ConfigurationChanged()
+    public void OnConfigurationChanged()
     {
         if (IsInProgress && !MayLead(_target))
             Abort();

@@ -37,7 +37,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
             return ReceiveStatus.WrongGroup;
         if (message.To != protocol.Self || message.From == protocol.Self || message.From == NodeId.None)
             return ReceiveStatus.WrongAddress;
-        if (!MessageRules.IsWellFormed(message))
+        if (!MessageValidator.IsWellFormed(message))
             return ReceiveStatus.Malformed;
         return message.Term.Value - protocol.Term.Value > protocol.Options.TermLeapMax ? ReceiveStatus.TermTooFar : ReceiveStatus.Accepted;
     }
@@ -56,9 +56,9 @@ internal sealed class MessageDispatcher(Protocol protocol)
         switch (message.Kind)
         {
             case MessageKind.PreVoteRequest:
-                return Voting.Receive(protocol, (PreVoteRequest)message);
+                return VoteRequestHandler.Receive(protocol, (PreVoteRequest)message);
             case MessageKind.VoteRequest:
-                return Voting.Receive(protocol, (VoteRequest)message);
+                return VoteRequestHandler.Receive(protocol, (VoteRequest)message);
             case MessageKind.PreVoteResponse:
                 return Receive((PreVoteResponse)message);
             default:
@@ -116,7 +116,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
     private ReceiveStatus RespondToStale(Message message)
     {
         if (message.Kind is MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer)
-            protocol.Send(protocol.Messages.HeartbeatAck(message.From, protocol.Term, round: 0));
+            protocol.Send(protocol.Messages.RentHeartbeatResponse(message.From, protocol.Term, round: 0));
         else if (message is ProposeRequest request)
             protocol.Role.RefuseProposals(request);
         return ReceiveStatus.Stale;

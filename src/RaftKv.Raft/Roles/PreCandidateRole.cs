@@ -15,27 +15,27 @@ internal sealed class PreCandidateRole(Protocol protocol, VoteTally? votes) : Ca
 
     public override void Enter()
     {
-        RequestFromAll();
-        Count(Protocol.Self, granted: true);
+        BroadcastPreVoteRequests();
+        CountPreVote(Protocol.Self, granted: true);
     }
 
     public override void Tick()
     {
         base.Tick();
         if (Protocol.Role == this && Protocol.EarlyElection.IsRunning)
-            RequestFromAll();
+            BroadcastPreVoteRequests();
     }
 
-    public void RequestFromAll()
+    public void BroadcastPreVoteRequests()
     {
         foreach (NodeId member in Protocol.Configuration.Members())
         {
             if (member != Protocol.Self && Protocol.Configuration.IsVoter(member))
-                RequestFrom(member);
+                RequestPreVote(member);
         }
     }
 
-    public void RequestFrom(NodeId voter) => Protocol.Send(new PreVoteRequest
+    public void RequestPreVote(NodeId voter) => Protocol.Send(new PreVoteRequest
     {
         Header = Protocol.HeaderTo(voter, Protocol.Term.Next),
         Last = Protocol.Log.Last,
@@ -45,14 +45,14 @@ internal sealed class PreCandidateRole(Protocol protocol, VoteTally? votes) : Ca
     {
         if (response.Granted && response.Term != Protocol.Term.Next)
             return ReceiveStatus.Stale;
-        Count(response.From, response.Granted);
+        CountPreVote(response.From, response.Granted);
         return ReceiveStatus.Accepted;
     }
 
-    private void Count(NodeId voter, bool granted)
+    private void CountPreVote(NodeId voter, bool granted)
     {
         Invariant.Check(Protocol.Role == this);
-        VoteResult result = _preVotes.Count(voter, granted, Protocol.Configuration);
+        VoteResult result = _preVotes.RecordVote(voter, granted, Protocol.Configuration);
         if (result == VoteResult.Won)
             Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None);
         else if (result == VoteResult.Lost)

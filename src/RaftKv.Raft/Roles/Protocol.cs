@@ -9,7 +9,7 @@ namespace RaftKv.Raft.Roles;
 internal sealed class Protocol
 {
     private readonly SplittableRandom _random;
-    private readonly HardStateWriter _hardState;
+    private readonly HardStateTracker _hardState;
     private readonly Term _restoredTerm;
 
     // The last index that has been found, since startup, to match the log of this term's leader.
@@ -17,7 +17,7 @@ internal sealed class Protocol
     private long _readSequence;
     private long _leaderContactAt;
     private long _refusedShorterLogAt = long.MinValue / 2;
-    private WriteLatency _diskLatency;
+    private WriteLatencyEstimator _diskLatency;
 
     // Whether there was room for new entries at any time since the last tick.
     private bool _hadCapacity = true;
@@ -36,14 +36,14 @@ internal sealed class Protocol
         VotedFor = restored.HardState.VotedFor;
         Commit = LogIndex.Max(LogIndex.Min(restored.HardState.Commit, restored.Last), Applier.Applied);
         Invariant.Check(Commit <= restored.Last && Log.Last.Term <= Term);
-        Log.CommittedTo(Commit);
+        Log.OnCommitted(Commit);
         Limits = options.EntryLimits;
         Log.SetWindowTarget(Limits.WindowBytes);
-        _hardState = new HardStateWriter(restored.HardState);
+        _hardState = new HardStateTracker(restored.HardState);
         SnapshotReceiver = new SnapshotReceiver(this);
-        Quiescence = new Quiescence(this);
+        Quiescence = new QuiescenceTracker(this);
         EarlyElection = new EarlyElection(this);
-        PeerFormats = new PeerFormats(this);
+        PeerFormats = new PeerFormatTracker(this);
         Role = new FollowerRole(this);
         RandomizeTimeout();
     }
@@ -65,11 +65,11 @@ internal sealed class Protocol
 
     public SnapshotReceiver SnapshotReceiver { get; }
 
-    public Quiescence Quiescence { get; }
+    public QuiescenceTracker Quiescence { get; }
 
     public EarlyElection EarlyElection { get; }
 
-    public PeerFormats PeerFormats { get; }
+    public PeerFormatTracker PeerFormats { get; }
 
     public RoleState Role { get; private set; }
 
@@ -106,13 +106,13 @@ internal sealed class Protocol
     public bool IsDiskStuck => _diskLatency.WaitingTicks >= Options.ElectionTicks;
 
     /// <summary>How fast this member's disk is.</summary>
-    public WriteLatency DiskLatency => _diskLatency;
+    public WriteLatencyEstimator DiskLatency => _diskLatency;
 
     /// <summary>
     /// The time to allow, in addition to a timeout, for a step that waits for up to three flushes in a row. It is capped, because the last flush may
     /// have been a stall that has ended.
     /// </summary>
-    public int FlushAllowance(int flushTicks) => (int)Math.Min(3L * flushTicks, 20L * Options.ElectionTicks);
+    public int FlushAllowanceTicks(int flushTicks) => (int)Math.Min(3L * flushTicks, 20L * Options.ElectionTicks);
 
     /// <summary>
     /// The randomized election timeout (Raft 5.2). With n = ElectionTicks, it is in [n, 1.5 n) while a leader is known, for fast failover. Otherwise
@@ -130,7 +130,7 @@ internal sealed class Protocol
 
     /// <summary>Whether the whole log is durable, committed and applied on this member.</summary>
     public bool IsFullyApplied =>
-        Applier.Applied == Log.LastIndex && Log.Durable == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsInProgress;
+        Applier.Applied == Log.LastIndex && Log.DurableIndex == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsInProgress;
 
     /// <summary>
     /// Whether this member may campaign. Two kinds of non-voter may campaign too, because otherwise no member might be able to win. The first is a
@@ -139,10 +139,10 @@ internal sealed class Protocol
     /// learner_is_needed.
     /// </summary>
     public bool MayLead => (Configuration.IsVoter(Self) || Configurations.At(Commit).IsVoter(Self) || IsNeededAsCandidate)
-        && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsUnadmitted && Log.LastIndex >= LogRequired;
+        && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsUnadmitted && Log.LastIndex >= RequiredLogIndex;
 
     /// <summary>The index that a log must reach before this member campaigns with it or votes for it.</summary>
-    public LogIndex LogRequired { get; private set; }
+    public LogIndex RequiredLogIndex { get; private set; }
 
     // Whether this member recently refused a candidate whose log is behind. Such a candidate retries within two election timeouts.
     private bool IsNeededAsCandidate => Now - _refusedShorterLogAt <= 2 * Options.ElectionTicks;
@@ -160,7 +160,7 @@ internal sealed class Protocol
     public bool IsVoteDurable => _hardState.IsDurable(Term, VotedFor);
 
     /// <summary>Whether new entries are rejected because too many bytes wait for the disk.</summary>
-    public bool IsFull => Log.UnwrittenBytes >= Limits.UnwrittenBytes;
+    public bool IsWriteBacklogFull => Log.UnwrittenBytes >= Limits.UnwrittenBytes;
 
     public bool HasUnwritten => Log.HasUnwritten || _hardState.MustWrite(Term, VotedFor);
 
@@ -173,12 +173,12 @@ internal sealed class Protocol
     }
 
     /// <summary>Records that a candidate counted on this member as a voter, but was refused because its log is behind.</summary>
-    public void RefusedShorterLog() => _refusedShorterLogAt = Now;
+    public void OnRefusedShorterLog() => _refusedShorterLogAt = Now;
 
-    /// <summary>Sets <see cref="LogRequired"/>, and ends this member's campaign if its log is shorter.</summary>
+    /// <summary>Sets <see cref="RequiredLogIndex"/>, and ends this member's campaign if its log is shorter.</summary>
     public void RequireLog(LogIndex through)
     {
-        LogRequired = through;
+        RequiredLogIndex = through;
         if (Role is CampaignRole && Log.LastIndex < through)
             Become(Raft.Role.Follower, Term, NodeId.None);
     }
@@ -190,11 +190,11 @@ internal sealed class Protocol
     /// Performs every role transition. A new term is persisted before any message of that term is sent. Otherwise a restart could take the member
     /// back to an earlier term (Raft figure 2).
     /// </summary>
-    public void Become(Role next, Term term, NodeId leader, bool transfer = false)
+    public void Become(Role next, Term term, NodeId leader, bool isLeadershipTransfer = false)
     {
         Role previous = Role.Kind;
         Invariant.Check(term >= Term);
-        Invariant.Check(IsLegal(previous, next));
+        Invariant.Check(IsLegalTransition(previous, next));
         Role.Leave();
         if (term > Term)
         {
@@ -206,7 +206,7 @@ internal sealed class Protocol
         {
             Raft.Role.Follower => new FollowerRole(this),
             Raft.Role.PreCandidate => new PreCandidateRole(this, (Role as CampaignRole)?.Votes),
-            Raft.Role.Candidate => new CandidateRole(this, transfer),
+            Raft.Role.Candidate => new CandidateRole(this, isLeadershipTransfer),
             _ => new LeaderRole(this),
         };
         if (previous != next)
@@ -242,7 +242,7 @@ internal sealed class Protocol
             Configuration.Identity == 0 || configuration.Identity == 0 || configuration.Identity == Configuration.Identity,
             "the leader's log and this member's are of two different clusters; one of the members has another cluster's data directory");
         Configurations.Append(entry.Index, configuration);
-        ConfigurationTookEffect();
+        OnConfigurationChanged();
     }
 
     public void TruncateFrom(LogIndex index)
@@ -250,7 +250,7 @@ internal sealed class Protocol
         Invariant.Check(index > Commit);
         Log.TruncateFrom(index);
         if (Configurations.TruncateFrom(index))
-            ConfigurationTookEffect();
+            OnConfigurationChanged();
     }
 
     public void CommitTo(LogIndex index)
@@ -259,22 +259,22 @@ internal sealed class Protocol
         if (index <= Commit)
             return;
         // Persist the commit index once the group identity is committed, so that the next start knows its cluster without contacting a peer.
-        if (Commit < Configurations.IdentifiedAt && index >= Configurations.IdentifiedAt)
+        if (Commit < Configurations.IdentityEntryIndex && index >= Configurations.IdentityEntryIndex)
             _hardState.ForceCommitWrite();
         Commit = index;
-        Log.CommittedTo(Commit);
+        Log.OnCommitted(Commit);
     }
 
     /// <summary>Sets the memory limits. Returns true if the new limits release entries that were waiting to be applied.</summary>
-    public bool Limit(in EntryLimits limits)
+    public bool SetLimits(in EntryLimits limits)
     {
-        bool wasHeldBack = Applier.IsHeldBack(Log, Commit);
+        bool wasThrottled = Applier.IsThrottled(Log, Commit);
         Limits = limits;
         Applier.BytesMax = limits.ApplyBytes;
         Log.SetWindowTarget(limits.WindowBytes);
-        _hadCapacity |= !IsFull;
+        _hadCapacity |= !IsWriteBacklogFull;
         ShrinkWindow();
-        return wasHeldBack && !Applier.IsHeldBack(Log, Commit);
+        return wasThrottled && !Applier.IsThrottled(Log, Commit);
     }
 
     /// <summary>Records that the log matches the current leader's log up to an index.</summary>
@@ -311,17 +311,17 @@ internal sealed class Protocol
     /// </summary>
     public void SendAfterPersist(Message message) => Outbox.SendAfterPersist(message);
 
-    public bool HasPage => Applier.HasPage(Log, Commit);
+    public bool HasApplyBatch => Applier.HasBatch(Log, Commit);
 
     /// <summary>Adds the data to persist and the entries to apply to a Ready.</summary>
-    public void Complete(Ready ready)
+    public void FillReady(Ready ready)
     {
         if (HasUnwritten)
-            ready.SetPersist(Log, _hardState.Take(ready.Number, new HardState(Term, VotedFor, Commit)));
+            ready.SetPersist(Log, _hardState.TakeIfChanged(ready.Number, new HardState(Term, VotedFor, Commit)));
         else if (!IsWriting)
-            ready.ReleaseAfterPersist();
-        if (HasPage)
-            ready.SetApply(Applier.TakePage(Log, Commit));
+            ready.SendDeferredMessagesNow();
+        if (HasApplyBatch)
+            ready.SetApply(Applier.TakeBatch(Log, Commit));
         ShrinkWindow();
     }
 
@@ -333,7 +333,7 @@ internal sealed class Protocol
             return;
         Quiescence.Tick();
         _diskLatency.Tick(isWaiting: IsWriting || !_hadCapacity);
-        _hadCapacity = !IsFull;
+        _hadCapacity = !IsWriteBacklogFull;
         Applier.Tick();
         Role.Tick();
     }
@@ -345,12 +345,12 @@ internal sealed class Protocol
             Outbox.Add(range);
     }
 
-    public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries)
+    public void OnLogRead(LogRange range, ReadOnlyMemory<Entry> entries)
     {
         if (!IsStillInLog(range, entries.Span))
             return;
-        Applier.Fetched(range, entries);
-        Role.LogRead(range, entries);
+        Applier.OnEntriesRead(range, entries);
+        Role.OnLogRead(range, entries);
     }
 
     public void CompactTo(LogPosition newBase)
@@ -366,7 +366,7 @@ internal sealed class Protocol
     /// Whether a snapshot is newer than the commit index and can be installed. Its source may have advanced to a later term. This member must learn
     /// of that term first, or its log would be ahead of its own term. Trace: snapshot_from_a_later_term.
     /// </summary>
-    public bool ShouldInstall(LogPosition position) =>
+    public bool ShouldInstallSnapshot(LogPosition position) =>
         position.Term <= Term && position.Index > Commit && Role.Kind != Raft.Role.Leader;
 
     /// <summary>
@@ -375,12 +375,12 @@ internal sealed class Protocol
     /// </summary>
     public void InstallSnapshot(LogPosition position, Configuration configuration)
     {
-        Invariant.Check(ShouldInstall(position));
+        Invariant.Check(ShouldInstallSnapshot(position));
         if (Log.Contains(position))
         {
             // Keep the later entries even if the position was not durable yet. Acknowledgements for them may be queued behind their write.
             Configurations.CompactTo(position.Index);
-            if (Log.Durable >= position.Index)
+            if (Log.DurableIndex >= position.Index)
                 Log.CompactTo(position);
             else
                 Log.RewriteAfter(position);
@@ -389,32 +389,32 @@ internal sealed class Protocol
         {
             Configurations.ResetTo(position.Index, configuration);
             Log.ResetTo(position);
-            ConfigurationTookEffect();
+            OnConfigurationChanged();
         }
         Commit = position.Index;
-        Log.CommittedTo(Commit);
+        Log.OnCommitted(Commit);
         Applier.ResetTo(position.Index);
-        SnapshotReceiver.Installed(position);
+        SnapshotReceiver.OnInstalled(position);
     }
 
     /// <summary>
     /// Records that batches up to a number are durable. Returns true if there may be new work other than applying entries. That is always possible
     /// with witnesses, which are sent only durable entries.
     /// </summary>
-    public bool Persisted(long number)
+    public bool OnPersisted(long readyNumber)
     {
-        _diskLatency.Completed();
-        bool logAdvanced = Log.Persisted(number);
-        bool voteWritten = _hardState.Persisted(number);
+        _diskLatency.OnWriteCompleted();
+        bool logAdvanced = Log.OnPersisted(readyNumber);
+        bool voteWritten = _hardState.OnPersisted(readyNumber);
         if (!logAdvanced && !voteWritten)
             return false;
         ShrinkWindow();
         (RoleState role, LogIndex commit) = (Role, Commit);
-        Role.Persisted();
-        return voteWritten || role != Role || commit != Commit || Configuration.Witnesses.Length > 0 || !Log.InWindow(Applier.HandedOut.Next);
+        Role.OnPersisted();
+        return voteWritten || role != Role || commit != Commit || Configuration.Witnesses.Length > 0 || !Log.InWindow(Applier.HandedOutIndex.Next);
     }
 
-    private static bool IsLegal(Role from, Role to) => (from, to) switch
+    private static bool IsLegalTransition(Role from, Role to) => (from, to) switch
     {
         (_, Raft.Role.Follower) => true,
         (not Raft.Role.Leader, Raft.Role.PreCandidate or Raft.Role.Candidate) => true,    // a timed-out candidate asks for pre-votes again
@@ -437,15 +437,15 @@ internal sealed class Protocol
     // to be committed or applied have a higher limit, because they would soon have to be read back.
     private void ShrinkWindow()
     {
-        Log.ShrinkWindow(Limits.WindowBytes, Applier.HandedOut);
-        Log.ShrinkWindow(Limits.WindowBytes + Limits.ApplyBytes, Log.Durable);
+        Log.ShrinkWindow(Limits.WindowBytes, Applier.HandedOutIndex);
+        Log.ShrinkWindow(Limits.WindowBytes + Limits.ApplyBytes, Log.DurableIndex);
     }
 
     private void RandomizeTimeout() => _jitterTicks = _random.Range(0, Options.ElectionTicks);
 
-    private void ConfigurationTookEffect()
+    private void OnConfigurationChanged()
     {
         Outbox.Add(new ConfigurationChanged { Term = Term, Index = Configurations.Index, Configuration = Configuration });
-        Role.ConfigurationChanged();
+        Role.OnConfigurationChanged();
     }
 }

@@ -62,16 +62,16 @@ internal sealed class Replicator
     /// Returns the commit index that the acknowledgements prove. Only entries of the current term are committed by counting replicas, because an
     /// older entry can be overwritten even after a quorum stores it (Raft 5.4.2, figure 8).
     /// </summary>
-    public LogIndex Committed()
+    public LogIndex ComputeCommitIndex()
     {
         Span<Ack> acks = _acks;
         for (int i = 0; i < _peers.Length; i++)
             acks[i] = new Ack(_peers[i].Id, _peers[i].Match);
         // The leader writes in parallel with its followers, so its own copy counts only once it is durable (thesis 10.2.1).
-        acks[^1] = new Ack(_protocol.Self, _protocol.Log.Durable);
+        acks[^1] = new Ack(_protocol.Self, _protocol.Log.DurableIndex);
         LogIndex quorumIndex = JointQuorum.CommittedIndex(_protocol.Configuration, acks);
-        bool ofThisTerm = _protocol.Log.TermAt(quorumIndex) == _protocol.Term;
-        return quorumIndex > _protocol.Commit && ofThisTerm ? quorumIndex : _protocol.Commit;
+        bool isFromCurrentTerm = _protocol.Log.TermAt(quorumIndex) == _protocol.Term;
+        return quorumIndex > _protocol.Commit && isFromCurrentTerm ? quorumIndex : _protocol.Commit;
     }
 
     /// <summary>The last round that a quorum has echoed; the leader itself echoes at once.</summary>
@@ -79,7 +79,7 @@ internal sealed class Replicator
     {
         Span<Ack> echoes = _acks;
         for (int i = 0; i < _peers.Length; i++)
-            echoes[i] = new Ack(_peers[i].Id, new LogIndex(_peers[i].Round));
+            echoes[i] = new Ack(_peers[i].Id, new LogIndex(_peers[i].AcknowledgedRound));
         echoes[^1] = new Ack(_protocol.Self, new LogIndex(round));
         return JointQuorum.CommittedIndex(_protocol.Configuration, echoes).Value;
     }
@@ -88,7 +88,7 @@ internal sealed class Replicator
     /// Returns whether a quorum has responded since the last call. If not, the leader should step down, or clients would keep waiting on a
     /// partitioned leader (thesis 6.2).
     /// </summary>
-    public bool TakeQuorumActive()
+    public bool CheckQuorumAndReset()
     {
         Ballot[] ballots = new Ballot[_peers.Length + 1];
         ballots[^1] = new Ballot(_protocol.Self, Granted: true);
@@ -102,30 +102,30 @@ internal sealed class Replicator
 
     /// <summary>Whether the responsive peers that acknowledge entries within the given number of ticks form a quorum without the leader.</summary>
     /// <remarks>A peer that is being probed or needs a snapshot does not count. It is sent no entries, so its disk would look fast.</remarks>
-    public bool HasQuorumWithin(int ticks)
+    public bool HasQuorumRespondingWithin(int ticks)
     {
-        Ballot[] fast = [.. _peers.Select(peer => new Ballot(peer.Id, peer.State == PeerState.Replicate && RespondsWithin(peer, ticks)))];
-        return JointQuorum.VoteResult(_protocol.Configuration, fast) == VoteResult.Won;
+        Ballot[] ballots = [.. _peers.Select(peer => new Ballot(peer.Id, peer.State == PeerState.Replicate && RespondsWithin(peer, ticks)))];
+        return JointQuorum.VoteResult(_protocol.Configuration, ballots) == VoteResult.Won;
     }
 
     /// <summary>Whether a peer is responsive, and acknowledges entries within the given number of ticks.</summary>
-    public static bool RespondsWithin(PeerProgress peer, int ticks) => peer.IsRecentlyActive && peer.Latency.Ticks <= ticks;
+    public static bool RespondsWithin(PeerProgress peer, int ticks) => peer.IsRecentlyActive && peer.Latency.EstimatedTicks <= ticks;
 
     public void Tick()
     {
         // A peer whose disk is no slower than the leader's does not count as down.
         int timeoutTicks = _protocol.Options.ElectionTicks;
-        int roundTicksMax = timeoutTicks + _protocol.FlushAllowance(_protocol.DiskLatency.WholeTicks);
+        int roundTicksMax = timeoutTicks + _protocol.FlushAllowanceTicks(_protocol.DiskLatency.CompletedWriteTicks);
         foreach (PeerProgress peer in _peers)
         {
             peer.Tick();
             if (_protocol.Now - peer.LastContactAt >= timeoutTicks)
                 peer.Availability.MarkLost();
-            peer.Availability.Tick(peer.Match, _protocol.Log.Durable, roundTicksMax);
+            peer.Availability.Tick(peer.Match, _protocol.Log.DurableIndex, roundTicksMax);
         }
     }
 
-    public void Heartbeat(long round)
+    public void BroadcastHeartbeat(long round)
     {
         foreach (PeerProgress peer in _peers)
             SendHeartbeat(peer, round);
@@ -161,17 +161,17 @@ internal sealed class Replicator
             if (isWaiting && peer.Match == peer.MatchAtHeartbeat)
                 SendAppend(peer, default);
             peer.MatchAtHeartbeat = peer.Match;
-            peer.Fetching = LogIndex.Zero;
+            peer.PendingLogReadIndex = LogIndex.Zero;
         }
     }
 
     /// <summary>Records a peer's acknowledgement. Returns true if its match index advanced.</summary>
-    public bool Acknowledged(PeerProgress peer, LogIndex match)
+    public bool OnAcknowledged(PeerProgress peer, LogIndex match)
     {
         // An acknowledgement below the log's base is stale, and does not mean that the snapshot was installed.
         if (peer.State == PeerState.Snapshot && match < _protocol.Log.Base.Index)
             return false;
-        return peer.Acknowledged(match);
+        return peer.OnAcknowledged(match);
     }
 
     /// <summary>Sends each peer the entries and the commit index that flow control allows.</summary>
@@ -190,19 +190,19 @@ internal sealed class Replicator
     }
 
     /// <summary>Sends entries read from the disk to every peer that waits for that range.</summary>
-    public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries)
+    public void OnLogRead(LogRange range, ReadOnlyMemory<Entry> entries)
     {
         foreach (PeerProgress peer in _peers)
         {
             // An empty result means that the log cannot be read now. The next heartbeat retries.
-            if (peer.Fetching != range.First || entries.IsEmpty)
+            if (peer.PendingLogReadIndex != range.First || entries.IsEmpty)
                 continue;
-            peer.Fetching = LogIndex.Zero;
+            peer.PendingLogReadIndex = LogIndex.Zero;
             ReadOnlyMemory<Entry> rest = entries;
             LogIndex last = LastSendableIndex(peer);
             while (!rest.IsEmpty && peer.CanSend && peer.Next == rest.Span[0].Index && peer.Next <= last)
             {
-                ReadOnlyMemory<Entry> batch = Batch(rest[..(int)Math.Min(rest.Length, last.Value - peer.Next.Value + 1)]);
+                ReadOnlyMemory<Entry> batch = LimitToMessageSize(rest[..(int)Math.Min(rest.Length, last.Value - peer.Next.Value + 1)]);
                 SendAppend(peer, EntrySlice.WithoutChunk(batch));
                 rest = rest[batch.Length..];
             }
@@ -233,7 +233,7 @@ internal sealed class Replicator
         }
         if (!_protocol.Log.InWindow(peer.Next))
         {
-            Fetch(peer);
+            RequestLogRead(peer);
             return false;
         }
         SendAppend(peer, _protocol.Log.Slice(peer.Next, last, _protocol.Options.MessageBytesMax));
@@ -241,13 +241,13 @@ internal sealed class Replicator
     }
 
     // Returns the last index that may be sent to a peer.
-    private LogIndex LastSendableIndex(PeerProgress peer) => peer.IsWitness ? Witnesses.Limit : _protocol.Log.LastIndex;
+    private LogIndex LastSendableIndex(PeerProgress peer) => peer.IsWitness ? Witnesses.LastSendableIndex : _protocol.Log.LastIndex;
 
     // Repeats the snapshot offer with each heartbeat. If the peer sends no report for too long, probing restarts, so that the peer is never stuck.
     private void RepeatSnapshotOffer(PeerProgress peer)
     {
-        if (++peer.HeartbeatsSinceReport * _protocol.Options.HeartbeatTicks >= _protocol.Options.SnapshotTicks)
-            peer.SnapshotEnded();
+        if (++peer.HeartbeatsSinceSnapshotReport * _protocol.Options.HeartbeatTicks >= _protocol.Options.SnapshotTicks)
+            peer.AbortSnapshot();
         else
             OfferSnapshot(peer);
     }
@@ -259,17 +259,17 @@ internal sealed class Replicator
         Configuration = _protocol.Configurations.At(_protocol.Log.Base.Index),
     });
 
-    private void Fetch(PeerProgress peer)
+    private void RequestLogRead(PeerProgress peer)
     {
-        if (peer.Fetching == peer.Next)
+        if (peer.PendingLogReadIndex == peer.Next)
             return;
         bool isRequested = false;
         foreach (PeerProgress other in _peers)
-            isRequested |= other.Fetching == peer.Next;
-        peer.Fetching = peer.Next;
+            isRequested |= other.PendingLogReadIndex == peer.Next;
+        peer.PendingLogReadIndex = peer.Next;
         if (isRequested)
             return;
-        LogIndex last = LogIndex.Min(_protocol.Log.WindowFirst.Previous, new LogIndex(peer.Next.Value + FetchEntriesMax - 1));
+        LogIndex last = LogIndex.Min(_protocol.Log.FirstInMemory.Previous, new LogIndex(peer.Next.Value + FetchEntriesMax - 1));
         _protocol.Outbox.Add(new LogRange(peer.Next, last));
     }
 
@@ -286,27 +286,27 @@ internal sealed class Replicator
         Invariant.Check(entries.IsEmpty || entries.Span[0].Index == peer.Next);
         LogIndex last = new(previous.Value + entries.Length);
         if (!entries.IsEmpty || peer.State == PeerState.Probe)
-            peer.Sent(last, slice.Bytes);
-        LogPosition before = new(term, previous);
-        _protocol.Send(KeepsNoPayloads(peer)
-            ? _protocol.Messages.Append(peer.Id, _protocol.Term, before, _protocol.Commit, WithoutPayloads(entries))
-            : _protocol.Messages.Append(peer.Id, _protocol.Term, before, _protocol.Commit, in slice));
+            peer.OnSent(last, slice.Bytes);
+        LogPosition previousPosition = new(term, previous);
+        _protocol.Send(IsCommittedWitness(peer)
+            ? _protocol.Messages.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.Commit, WithoutPayloads(entries))
+            : _protocol.Messages.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.Commit, in slice));
         peer.CommitSent = LogIndex.Max(peer.CommitSent, LogIndex.Min(last, _protocol.Commit));
     }
 
     // Whether a peer is sent entries without payloads. It must be a witness in the committed configuration too, because an uncommitted change can be
     // rolled back, and the peer may then need the data. Trace: witness_not_admitted.
-    private bool KeepsNoPayloads(PeerProgress peer) =>
+    private bool IsCommittedWitness(PeerProgress peer) =>
         peer.IsWitness && _protocol.Configurations.At(_protocol.Commit).IsWitness(peer.Id);
 
     private void SendHeartbeat(PeerProgress peer, long round, bool quiesce = false)
     {
         LogIndex commit = LogIndex.Min(peer.Match, _protocol.Commit);
         peer.CommitSent = LogIndex.Max(peer.CommitSent, commit);
-        _protocol.Send(_protocol.Messages.Heartbeat(peer.Id, _protocol.Term, commit, round, quiesce));
+        _protocol.Send(_protocol.Messages.RentHeartbeat(peer.Id, _protocol.Term, commit, round, quiesce));
     }
 
-    private ReadOnlyMemory<Entry> Batch(ReadOnlyMemory<Entry> entries)
+    private ReadOnlyMemory<Entry> LimitToMessageSize(ReadOnlyMemory<Entry> entries)
     {
         ReadOnlySpan<Entry> span = entries.Span;
         long bytes = 0;

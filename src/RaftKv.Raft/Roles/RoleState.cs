@@ -34,12 +34,12 @@ internal abstract class RoleState(Protocol protocol)
     {
     }
 
-    public virtual void ConfigurationChanged()
+    public virtual void OnConfigurationChanged()
     {
     }
 
     /// <summary>Called when the peers' supported formats have changed.</summary>
-    public virtual void PeerFormatsChanged()
+    public virtual void OnPeerFormatsChanged()
     {
     }
 
@@ -54,7 +54,7 @@ internal abstract class RoleState(Protocol protocol)
     }
 
     /// <summary>Called when entries or the hard state have become durable.</summary>
-    public virtual void Persisted()
+    public virtual void OnPersisted()
     {
     }
 
@@ -63,20 +63,20 @@ internal abstract class RoleState(Protocol protocol)
     {
     }
 
-    public virtual void LogRead(LogRange range, ReadOnlyMemory<Entry> entries)
+    public virtual void OnLogRead(LogRange range, ReadOnlyMemory<Entry> entries)
     {
     }
 
     public virtual ProposeResult Propose(ReadOnlySpan<Proposal> proposals) => new(ProposeStatus.NoLeader, default, NodeId.None);
 
-    public virtual ChangeResult Change(ReadOnlySpan<MemberChange> changes, ChangeMode mode) =>
+    public virtual ChangeResult ChangeMembership(ReadOnlySpan<MemberChange> changes, ChangeMode mode) =>
         new(ChangeStatus.NotLeader, ChangeError.None, default, Protocol.Leader);
 
     public virtual ChangeResult LeaveJoint() => new(ChangeStatus.NotLeader, ChangeError.None, default, Protocol.Leader);
 
     public virtual ChangeResult RaiseFormat() => new(ChangeStatus.NotLeader, ChangeError.None, default, Protocol.Leader);
 
-    public virtual TransferStatus Transfer(NodeId target) => TransferStatus.NoLeader;
+    public virtual TransferStatus TransferLeadership(NodeId target) => TransferStatus.NoLeader;
 
     public virtual TransferCancelStatus CancelTransfer() => TransferCancelStatus.NotLeader;
 

@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Roles;
 internal sealed class SnapshotReceiver(Protocol protocol)
 {
     private NodeId _from;
-    private LogPosition _atLeast;
+    private LogPosition _requiredPosition;
     private long _receivedBytes;
 
     public bool IsInProgress => _from != NodeId.None;
@@ -20,47 +20,47 @@ internal sealed class SnapshotReceiver(Protocol protocol)
             Acknowledge(offer.From, protocol.Commit);
             return;
         }
-        bool isSameOffer = _from == offer.From && _atLeast >= offer.AtLeast;
+        bool isSameOffer = _from == offer.From && _requiredPosition >= offer.AtLeast;
         if (!isSameOffer)
         {
-            (_from, _atLeast, _receivedBytes) = (offer.From, offer.AtLeast, 0);
+            (_from, _requiredPosition, _receivedBytes) = (offer.From, offer.AtLeast, 0);
             // Use the committed configuration. An uncommitted change can be rolled back, and this member would then lack the data.
             bool withoutState = protocol.Configurations.At(protocol.Commit).IsWitness(protocol.Self);
             protocol.Outbox.Add(new SnapshotOrder(offer.From, offer.AtLeast, withoutState) { Configuration = offer.Configuration });
         }
-        Report(failed: false);
+        SendReport(failed: false);
     }
 
-    public void Progressed(long receivedBytes)
+    public void OnProgress(long receivedBytes)
     {
         if (!IsInProgress)
             return;
         _receivedBytes = receivedBytes;
-        Report(failed: false);
+        SendReport(failed: false);
     }
 
-    public void Failed()
+    public void OnFailed()
     {
         if (!IsInProgress)
             return;
-        Report(failed: true);
+        SendReport(failed: true);
         Reset();
     }
 
     /// <summary>Acknowledges a durable, installed snapshot, so that the leader resumes appending after it.</summary>
-    public void Installed(LogPosition position)
+    public void OnInstalled(LogPosition position)
     {
         if (protocol.Leader != NodeId.None && protocol.Leader != protocol.Self)
             Acknowledge(protocol.Leader, position.Index);
         Reset();
     }
 
-    public void Reset() => (_from, _atLeast, _receivedBytes) = (NodeId.None, default, 0);
+    public void Reset() => (_from, _requiredPosition, _receivedBytes) = (NodeId.None, default, 0);
 
     private void Acknowledge(NodeId leader, LogIndex match) =>
-        protocol.Outbox.SendAfterPersist(protocol.Messages.Acknowledge(leader, protocol.Term, match));
+        protocol.Outbox.SendAfterPersist(protocol.Messages.RentAppendResponse(leader, protocol.Term, match));
 
-    private void Report(bool failed) => protocol.Send(new SnapshotReport
+    private void SendReport(bool failed) => protocol.Send(new SnapshotReport
     {
         Header = protocol.HeaderTo(_from),
         Failed = failed,

@@ -8,7 +8,7 @@ internal sealed class VoteTally
 {
     private readonly List<Ballot> _ballots = [];
 
-    public VoteResult Count(NodeId voter, bool granted, Configuration configuration)
+    public VoteResult RecordVote(NodeId voter, bool granted, Configuration configuration)
     {
         foreach (Ballot ballot in _ballots)
         {

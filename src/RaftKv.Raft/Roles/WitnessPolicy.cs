@@ -11,14 +11,16 @@ namespace RaftKv.Raft.Roles;
 internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
 {
     /// <summary>The last entry that a witness may receive.</summary>
-    public LogIndex Limit
+    public LogIndex LastSendableIndex
     {
         get
         {
             Configuration configuration = protocol.Configuration;
-            LogIndex onAnyVoter = LogIndex.Max(LastWithCopies(1, configuration.Voters), LastWithCopies(1, configuration.VotersOutgoing));
-            LogIndex onEnoughVoters = LogIndex.Min(LimitOf(configuration.Voters), LimitOf(configuration.VotersOutgoing));
-            return LogIndex.Min(onAnyVoter, LogIndex.Max(onEnoughVoters, protocol.Commit));
+            LogIndex lastOnAnyVoter = LogIndex.Max(
+                LastIndexWithCopies(1, configuration.Voters), LastIndexWithCopies(1, configuration.VotersOutgoing));
+            LogIndex lastOnEnoughVoters = LogIndex.Min(
+                LastSendableIndexFor(configuration.Voters), LastSendableIndexFor(configuration.VotersOutgoing));
+            return LogIndex.Min(lastOnAnyVoter, LogIndex.Max(lastOnEnoughVoters, protocol.Commit));
         }
     }
 
@@ -31,35 +33,35 @@ internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
                 return false;
 
             // A new leader does not know yet what its peers have.
-            LogIndex needed = protocol.HasCommittedInTerm ? protocol.Commit : LogIndex.Zero;
+            LogIndex requiredIndex = protocol.HasCommittedInTerm ? protocol.Commit : LogIndex.Zero;
             int copies = IsDataVoter(protocol.Self) ? 1 : 0;
             foreach (PeerProgress peer in replicator.Peers)
-                copies += IsDataVoter(peer.Id) && !peer.Availability.IsDown && peer.Match >= needed ? 1 : 0;
+                copies += IsDataVoter(peer.Id) && !peer.Availability.IsDown && peer.Match >= requiredIndex ? 1 : 0;
             return copies < 2;
         }
     }
 
-    private LogIndex LimitOf(ReadOnlySpan<NodeId> voters)
+    private LogIndex LastSendableIndexFor(ReadOnlySpan<NodeId> voters)
     {
         // The leader never counts as down. If its disk stalls, it transfers leadership instead.
         int available = 0;
         foreach (NodeId voter in voters)
             available += IsDataVoter(voter) && replicator.Find(voter) is not { Availability.IsDown: true } ? 1 : 0;
         int failuresTolerated = (voters.Length - 1) / 2;
-        return available == 0 ? protocol.Log.LastIndex : LastWithCopies(Math.Min(available, failuresTolerated + 1), voters);
+        return available == 0 ? protocol.Log.LastIndex : LastIndexWithCopies(Math.Min(available, failuresTolerated + 1), voters);
     }
 
     // Returns the last entry that is durable on the given number of data voters.
-    private LogIndex LastWithCopies(int copies, ReadOnlySpan<NodeId> voters)
+    private LogIndex LastIndexWithCopies(int copies, ReadOnlySpan<NodeId> voters)
     {
         LogIndex last = LogIndex.Zero;
         foreach (NodeId voter in voters)
         {
             LogIndex index = DurableIndexOf(voter);
-            int holders = 0;
+            int copyCount = 0;
             foreach (NodeId other in voters)
-                holders += DurableIndexOf(other) >= index ? 1 : 0;
-            if (holders >= copies)
+                copyCount += DurableIndexOf(other) >= index ? 1 : 0;
+            if (copyCount >= copies)
                 last = LogIndex.Max(last, index);
         }
 
@@ -67,7 +69,7 @@ internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
     }
 
     private LogIndex DurableIndexOf(NodeId voter) =>
-        voter == protocol.Self ? protocol.Log.Durable : replicator.Find(voter) is { IsWitness: false } peer ? peer.Match : LogIndex.Zero;
+        voter == protocol.Self ? protocol.Log.DurableIndex : replicator.Find(voter) is { IsWitness: false } peer ? peer.Match : LogIndex.Zero;
 
     private bool IsDataVoter(NodeId node) => protocol.Configuration.IsVoter(node) && !protocol.Configuration.IsWitness(node);
 }

@@ -14,10 +14,10 @@ namespace RaftKv.Storage.Disk;
 /// </remarks>
 internal sealed class DirectoryLock : IDisposable
 {
-    private const string FileName = DirectoryEntries.Lock;
+    private const string FileName = DataDirectoryNames.Lock;
 
     // How long to retry on Windows, where a virus scanner that reads the file briefly looks like a holder of the lock.
-    private static readonly TimeSpan ScannerWaitMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan VirusScannerWaitMax = TimeSpan.FromSeconds(1);
 
     // The directories locked by this process. Some network file systems lock per process instead of per handle, and would allow a second lock.
     private static readonly HashSet<string> LockedDirectories = new(StringComparer.Ordinal);
@@ -31,7 +31,7 @@ internal sealed class DirectoryLock : IDisposable
     /// <param name="directory">Its full path.</param>
     /// <exception cref="StorageLockedException">This process or another running process holds the lock.</exception>
     /// <exception cref="StorageIoException">The file cannot be opened or locked.</exception>
-    public static DirectoryLock Take(string directory)
+    public static DirectoryLock Acquire(string directory)
     {
         lock (LockedDirectories)
         {
@@ -85,13 +85,14 @@ internal sealed class DirectoryLock : IDisposable
     {
         try
         {
-            return BusyFiles.Open(() => File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None), ScannerWaitMax);
+            return RetryingFileOperations.Open(
+                () => File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None), VirusScannerWaitMax);
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.IsSharingViolation(error)
+            throw OsErrorTranslator.IsSharingViolation(error)
                 ? new StorageLockedException($"{directory} is locked by another live process.", error)
-                : OsErrors.Translate($"Locking {directory} failed", error);
+                : OsErrorTranslator.Translate($"Locking {directory} failed", error);
         }
     }
 

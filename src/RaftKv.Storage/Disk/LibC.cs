@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftKv.Storage.Disk;
 
 /// <summary>
-/// C library calls that .NET does not wrap, or whose errors it hides. The only other native file calls are in <see cref="WindowsRename"/>,
-/// <see cref="DiskFlush"/> and <see cref="FileCache"/>.
+/// C library calls that .NET does not wrap, or whose errors it hides. The only other native file calls are in <see cref="WindowsFileRenamer"/>,
+/// <see cref="DiskFlusher"/> and <see cref="OsFileCacheEvictor"/>.
 /// </summary>
 internal static partial class LibC
 {
@@ -20,14 +20,14 @@ internal static partial class LibC
     private const int NoSuchAddress = 6;
     private const int ReadWrite = 2;
     private const uint OwnerOnly = 0b110_000_000;
-    private const int FileSizeLimit = 1;
-    private const int Exclusive = 2;
-    private const int NonBlocking = 4;
-    private const int Unlocked = 8;
+    private const int RlimitFileSize = 1;
+    private const int FlockExclusive = 2;
+    private const int FlockNonBlocking = 4;
+    private const int FlockUnlock = 8;
     private const int SeekData = 3;
     private const int SeekHole = 4;
-    private const int WaitForWritesBegun = 1;
-    private const int BeginWrites = 2;
+    private const int SyncRangeWaitBefore = 1;
+    private const int SyncRangeWrite = 2;
     private const int NotImplemented = 38;
     private const int CloseOnExecLinux = 0x80000;
     private const int CloseOnExecDarwin = 0x1000000;
@@ -47,16 +47,16 @@ internal static partial class LibC
     public static long FileBytesMax()
     {
         ResourceLimit limit = default;
-        if (GetLimit(FileSizeLimit, ref limit) != 0)
+        if (GetLimit(RlimitFileSize, ref limit) != 0)
             return long.MaxValue;
         return (long)Math.Min(limit.Soft, long.MaxValue);
     }
 
     /// <summary>Starts writeback of a range to the device. Linux only. Returns zero or the error number.</summary>
-    public static int BeginWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, BeginWrites);
+    public static int BeginWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, SyncRangeWrite);
 
     /// <summary>Waits for a range's writeback to complete. Linux only. Returns zero or the error number.</summary>
-    public static int AwaitWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, WaitForWritesBegun);
+    public static int AwaitWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, SyncRangeWaitBefore);
 
     private static int WriteBack(SafeFileHandle file, long offset, long length, int flags)
     {
@@ -72,13 +72,13 @@ internal static partial class LibC
     {
         int error;
         do
-            error = FLock(file, Exclusive | NonBlocking) == 0 ? 0 : Marshal.GetLastPInvokeError();
+            error = FLock(file, FlockExclusive | FlockNonBlocking) == 0 ? 0 : Marshal.GetLastPInvokeError();
         while (error == Interrupted);
         return error;
     }
 
     /// <summary>Releases a lock, even if a child process has a copy of the handle.</summary>
-    public static void Unlock(SafeFileHandle file) => _ = FLock(file, Unlocked);
+    public static void Unlock(SafeFileHandle file) => _ = FLock(file, FlockUnlock);
 
     /// <summary>Reserves blocks and extends the length. Zero, or the error number.</summary>
     public static int Allocate(SafeFileHandle file, long offset, long length)
@@ -99,10 +99,10 @@ internal static partial class LibC
         long end = 0;
         while (end < length)
         {
-            long data = Seek(file, end, SeekData);
-            if (data < 0 && Marshal.GetLastPInvokeError() == NoSuchAddress)
+            long dataOffset = Seek(file, end, SeekData);
+            if (dataOffset < 0 && Marshal.GetLastPInvokeError() == NoSuchAddress)
                 return end;
-            end = data < 0 ? -1 : Seek(file, data, SeekHole);
+            end = dataOffset < 0 ? -1 : Seek(file, dataOffset, SeekHole);
             if (end < 0)
                 return length;
         }

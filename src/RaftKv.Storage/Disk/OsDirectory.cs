@@ -28,28 +28,28 @@ public sealed class OsDirectory : IStorageDirectory
     /// <param name="path">Absolute, or relative to the current directory of the process.</param>
     /// <exception cref="StorageIoException">The path names a file, or the system refused; nothing was changed.</exception>
     /// <exception cref="StoragePlatformException">The processor is not supported; nothing was changed.</exception>
-    public static IStorageDirectory Open(string path) => Open(path, creates: true)!;
+    public static IStorageDirectory Open(string path) => Open(path, createIfMissing: true)!;
 
     /// <summary>Opens an existing directory. Returns null if it does not exist.</summary>
     /// <inheritdoc cref="Open(string)"/>
-    public static IStorageDirectory? OpenExisting(string path) => Open(path, creates: false);
+    public static IStorageDirectory? OpenExisting(string path) => Open(path, createIfMissing: false);
 
-    private static OsDirectory? Open(string path, bool creates)
+    private static OsDirectory? Open(string path, bool createIfMissing)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
-        SupportedProcessor.Require();
+        PlatformValidator.ThrowIfUnsupported();
         try
         {
             string fullPath = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
-            if (creates)
+            if (createIfMissing)
                 CreateDurably(fullPath);
             else if (!IsDirectory(fullPath))
                 return null;
             return new OsDirectory(fullPath, OpenHandle(fullPath));
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.Translate($"Opening the directory {path} failed", error);
+            throw OsErrorTranslator.Translate($"Opening the directory {path} failed", error);
         }
     }
 
@@ -78,9 +78,9 @@ public sealed class OsDirectory : IStorageDirectory
             names.Sort(StringComparer.Ordinal);
             return names;
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.Translate($"Listing {Path} failed", error);
+            throw OsErrorTranslator.Translate($"Listing {Path} failed", error);
         }
     }
 
@@ -92,9 +92,9 @@ public sealed class OsDirectory : IStorageDirectory
         {
             return TryGetAttributes(path) is { } attributes && !attributes.HasFlag(FileAttributes.Directory);
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.Translate($"Checking whether {path} exists failed", error);
+            throw OsErrorTranslator.Translate($"Checking whether {path} exists failed", error);
         }
     }
 
@@ -105,7 +105,7 @@ public sealed class OsDirectory : IStorageDirectory
     IStorageFile IStorageDirectory.Open(string name) => OpenFile(name, FileMode.Open, "Opening");
 
     /// <inheritdoc/>
-    public void Rename(string from, string to) => Rename(from, to, replaces: true);
+    public void Rename(string from, string to) => Rename(from, to, overwrite: true);
 
     /// <inheritdoc/>
     public void RenameNew(string from, string to)
@@ -113,24 +113,24 @@ public sealed class OsDirectory : IStorageDirectory
         // Check here first, because .NET overwrites the target if its own existence check fails.
         if (Exists(to))
             throw new StorageIoException($"Renaming {from} to {to} in {Path} failed: the target file already exists.");
-        Rename(from, to, replaces: false);
+        Rename(from, to, overwrite: false);
     }
 
-    private void Rename(string from, string to, bool replaces)
+    private void Rename(string from, string to, bool overwrite)
     {
         ThrowIfFailed();
         try
         {
             (string source, string target) = (Resolve(from), Resolve(to));
-            BusyFiles.Retry(() =>
+            RetryingFileOperations.Retry(() =>
             {
-                if (!replaces || !OperatingSystem.IsWindows() || !WindowsRename.TryReplace(source, target))
-                    File.Move(source, target, replaces);
+                if (!overwrite || !OperatingSystem.IsWindows() || !WindowsFileRenamer.TryReplace(source, target))
+                    File.Move(source, target, overwrite);
             });
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.Translate($"Renaming {from} to {to} in {Path} failed", error);
+            throw OsErrorTranslator.Translate($"Renaming {from} to {to} in {Path} failed", error);
         }
     }
 
@@ -140,11 +140,11 @@ public sealed class OsDirectory : IStorageDirectory
         ThrowIfFailed();
         try
         {
-            BusyFiles.Delete(Resolve(name));
+            RetryingFileOperations.Delete(Resolve(name));
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.Translate($"Deleting {name} in {Path} failed", error);
+            throw OsErrorTranslator.Translate($"Deleting {name} in {Path} failed", error);
         }
     }
 
@@ -155,7 +155,7 @@ public sealed class OsDirectory : IStorageDirectory
     public void Flush()
     {
         ThrowIfFailed();
-        int error = _handle is null ? 0 : DiskFlush.FlushDirectory(_handle);
+        int error = _handle is null ? 0 : DiskFlusher.FlushDirectory(_handle);
         if (error == 0)
             return;
         _failed = true;
@@ -163,7 +163,7 @@ public sealed class OsDirectory : IStorageDirectory
     }
 
     /// <inheritdoc/>
-    public IDisposable Lock() => DirectoryLock.Take(Path);
+    public IDisposable Lock() => DirectoryLock.Acquire(Path);
 
     /// <inheritdoc/>
     public void Dispose() => _handle?.Dispose();
@@ -196,7 +196,7 @@ public sealed class OsDirectory : IStorageDirectory
             Directory.CreateDirectory(path);
         else
             Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        if (DiskFlush.FlushDirectory(parent) is not 0 and var error)
+        if (DiskFlusher.FlushDirectory(parent) is not 0 and var error)
             throw new IOException($"flushing {parent}: {LibC.Describe(error)}", error);
     }
 
@@ -204,7 +204,7 @@ public sealed class OsDirectory : IStorageDirectory
     {
         if (OperatingSystem.IsWindows())
             return null;
-        return DiskFlush.OpenDirectory(path, out int error) ?? throw new IOException(LibC.Describe(error), error);
+        return DiskFlusher.OpenDirectory(path, out int error) ?? throw new IOException(LibC.Describe(error), error);
     }
 
     private OsFile OpenFile(string name, FileMode mode, string operation)
@@ -223,11 +223,11 @@ public sealed class OsDirectory : IStorageDirectory
                     throw new IOException(LibC.Describe(errorNumber), errorNumber);
                 mode = FileMode.Open;
             }
-            return new OsFile(path, BusyFiles.Open(() => File.OpenHandle(path, mode, FileAccess.ReadWrite, share)), lengthMax);
+            return new OsFile(path, RetryingFileOperations.Open(() => File.OpenHandle(path, mode, FileAccess.ReadWrite, share)), lengthMax);
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.Translate($"{operation} {path} failed", error);
+            throw OsErrorTranslator.Translate($"{operation} {path} failed", error);
         }
     }
 

@@ -46,7 +46,7 @@ internal sealed class OsFile : IStorageFile
             {
                 read = RandomAccess.Read(_handle, destination, offset);
             }
-            catch (Exception error) when (OsErrors.IsSystemError(error))
+            catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
             {
                 throw new StorageIoException($"Reading {_path} at offset {offset} failed: {error.Message}", error);
             }
@@ -66,9 +66,9 @@ internal sealed class OsFile : IStorageFile
         {
             RandomAccess.Write(_handle, source, offset);
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.Translate($"Writing {source.Length} bytes to {_path} at offset {offset} failed", error);
+            throw OsErrorTranslator.Translate($"Writing {source.Length} bytes to {_path} at offset {offset} failed", error);
         }
 
         if (offset + source.Length > _length)
@@ -85,9 +85,9 @@ internal sealed class OsFile : IStorageFile
             if (length <= _length || !TryAllocate(length))
                 RandomAccess.SetLength(_handle, length);
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrors.Translate($"Setting the length of {_path} to {length} bytes failed", error);
+            throw OsErrorTranslator.Translate($"Setting the length of {_path} to {length} bytes failed", error);
         }
 
         Volatile.Write(ref _length, length);
@@ -110,7 +110,7 @@ internal sealed class OsFile : IStorageFile
     public void Evict(long offset, long length)
     {
         if (length > 0)
-            FileCache.Evict(_handle, offset, length);
+            OsFileCacheEvictor.Evict(_handle, offset, length);
     }
 
     public void Flush()
@@ -118,11 +118,11 @@ internal sealed class OsFile : IStorageFile
         ThrowIfFailed();
         try
         {
-            int error = DiskFlush.FlushFile(_handle);
+            int error = DiskFlusher.FlushFile(_handle);
             if (error != 0)
                 throw new IOException(LibC.Describe(error), error);
         }
-        catch (Exception error) when (OsErrors.IsSystemError(error))
+        catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
             Fail(error);
         }
@@ -134,9 +134,10 @@ internal sealed class OsFile : IStorageFile
     private void Fail(Exception error)
     {
         _failed = true;
-        FileCache.Evict(_handle, 0, 0);
+        OsFileCacheEvictor.Evict(_handle, 0, 0);
         string message = $"Flushing {_path} failed, so its content on disk is unknown";
-        throw new StorageFailedException($"{message}: {error.Message}", OsErrors.IsOutOfSpace(error) ? OsErrors.Translate(message, error) : error);
+        throw new StorageFailedException(
+            $"{message}: {error.Message}", OsErrorTranslator.IsOutOfSpace(error) ? OsErrorTranslator.Translate(message, error) : error);
     }
 
     public void Dispose() => _handle.Dispose();

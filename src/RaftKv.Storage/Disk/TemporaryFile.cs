@@ -6,33 +6,33 @@ namespace RaftKv;
 internal static class TemporaryFile
 {
     /// <summary>Creates an empty file, and replaces any leftover from an earlier attempt.</summary>
-    public static IStorageFile Create(IStorageDirectory directory, string temporary)
+    public static IStorageFile Create(IStorageDirectory directory, string temporaryName)
     {
-        if (directory.Exists(temporary))
-            directory.Delete(temporary);
-        return directory.Create(temporary);
+        if (directory.Exists(temporaryName))
+            directory.Delete(temporaryName);
+        return directory.Create(temporaryName);
     }
 
     /// <summary>Durably gives a flushed and closed file its final name.</summary>
-    public static void Commit(IStorageDirectory directory, string temporary, string name, bool replaces)
+    public static void Commit(IStorageDirectory directory, string temporaryName, string name, bool overwrite)
     {
         // Flush first, because a crash can keep the rename but undo earlier directory changes. A leftover file would then get the final name.
         directory.Flush();
-        if (replaces)
-            directory.Rename(temporary, name);
+        if (overwrite)
+            directory.Rename(temporaryName, name);
         else
-            directory.RenameNew(temporary, name);
+            directory.RenameNew(temporaryName, name);
         directory.Flush();
     }
 
     /// <summary>Creates, writes and commits a small file.</summary>
-    public static void Write(IStorageDirectory directory, string temporary, string name, ReadOnlySpan<byte> content, bool replaces)
+    public static void Write(IStorageDirectory directory, string temporaryName, string name, ReadOnlySpan<byte> content, bool overwrite)
     {
-        using (IStorageFile file = Create(directory, temporary))
+        using (IStorageFile file = Create(directory, temporaryName))
         {
             file.Write(0, content);
             file.Flush();
         }
-        Commit(directory, temporary, name, replaces);
+        Commit(directory, temporaryName, name, overwrite);
     }
 }

@@ -19,7 +19,7 @@ public sealed class MvccCursor
     internal MvccCursor(VersionReader versions)
     {
         _versions = versions;
-        _cursor = new BTreeCursor(versions.Reader.File, versions.Reader, versions.Trees[MvccTree.Keys].Root);
+        _cursor = new BTreeCursor(versions.Reader.File, versions.Reader, versions.Trees[MvccTreeId.Keys].Root);
     }
 
     /// <summary>The key, copied into the cursor.</summary>
@@ -30,8 +30,8 @@ public sealed class MvccCursor
     {
         get
         {
-            ReadOnlySpan<byte> stored = GetStoredBytes(out bool isRun);
-            return isRun ? ReadRun(VersionRecord.Parse(stored, isRun)) : VersionRecord.ValueOf(stored);
+            ReadOnlySpan<byte> stored = GetStoredBytes(out bool isOverflow);
+            return isOverflow ? ReadOverflow(VersionRecord.Parse(stored, isOverflow)) : VersionRecord.ValueOf(stored);
         }
     }
 
@@ -51,8 +51,8 @@ public sealed class MvccCursor
     {
         get
         {
-            ReadOnlySpan<byte> stored = GetStoredBytes(out bool isRun);
-            return VersionRecord.Parse(stored, isRun);
+            ReadOnlySpan<byte> stored = GetStoredBytes(out bool isOverflow);
+            return VersionRecord.Parse(stored, isOverflow);
         }
     }
 
@@ -74,11 +74,11 @@ public sealed class MvccCursor
     /// <summary>Moves to the previous key. Returns false before the first key.</summary>
     public bool MovePrevious() => _cursor.MovePrevious();
 
-    private ReadOnlySpan<byte> GetStoredBytes(out bool isRun)
+    private ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
     {
-        if (BufferedVersion.Count(_versions.Trees) == 0 || !TryCopyBuffered(out ReadOnlySpan<byte> version))
-            return _cursor.GetStoredBytes(out isRun);
-        isRun = false;
+        if (BufferedVersionLookup.Count(_versions.Trees) == 0 || !TryCopyBuffered(out ReadOnlySpan<byte> version))
+            return _cursor.GetStoredBytes(out isOverflow);
+        isOverflow = false;
         return version;
     }
 
@@ -89,9 +89,9 @@ public sealed class MvccCursor
         _versions.Reader.Pin();
         try
         {
-            if (!BufferedVersion.TryGet(_versions.Reader, _versions.Trees, key, out version))
+            if (!BufferedVersionLookup.TryGet(_versions.Reader, _versions.Trees, key, out version))
                 return false;
-            version.CopyTo(Scratch.Reserve(ref _copyBuffer, version.Length));
+            version.CopyTo(ScratchBuffer.Reserve(ref _copyBuffer, version.Length));
             version = _copyBuffer.AsSpan(0, version.Length);
             return true;
         }
@@ -101,12 +101,12 @@ public sealed class MvccCursor
         }
     }
 
-    private Span<byte> ReadRun(scoped in VersionRecord record)
+    private Span<byte> ReadOverflow(scoped in VersionRecord record)
     {
         int length = checked((int)record.ValueLength);
         try
         {
-            record.CopyValue(_versions.Reader, _versions.Trees, Scratch.Reserve(ref _copyBuffer, length));
+            record.CopyValue(_versions.Reader, _versions.Trees, ScratchBuffer.Reserve(ref _copyBuffer, length));
             return _copyBuffer.AsSpan(0, length);
         }
         finally

@@ -21,7 +21,7 @@ public sealed class MvccReadTransaction : IDisposable
     {
         _store = store;
         _reader = store.BeginRead(out TreeState state);
-        _versions = new VersionReader(store, _reader, state.Trees, state.Marks);
+        _versions = new VersionReader(store, _reader, state.Trees, state.MetaFields);
     }
 
     internal VersionReader Versions
@@ -34,7 +34,7 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>The last log entry that this view includes.</summary>
-    public StorePosition Applied => new(_versions.Marks[MvccMetaField.AppliedTerm], _versions.Marks[MvccMetaField.AppliedIndex]);
+    public StorePosition Applied => new(_versions.MetaFields[MvccMetaField.AppliedTerm], _versions.MetaFields[MvccMetaField.AppliedIndex]);
 
     /// <summary>The newest revision in this view.</summary>
     public long Revision => _versions.Revision;
@@ -105,7 +105,7 @@ public sealed class MvccReadTransaction : IDisposable
         VersionReader versions = Versions;
         try
         {
-            new ChangeWalk(versions, fromRevision).Visit(visit);
+            new ChangeMetadataWalker(versions, fromRevision).Visit(visit);
         }
         finally
         {
@@ -123,7 +123,7 @@ public sealed class MvccReadTransaction : IDisposable
         VersionReader versions = Versions;
         try
         {
-            return new ChangeWalk(versions, fromRevision).Measure(bytesMax, out nextRevision);
+            return new ChangeMetadataWalker(versions, fromRevision).Measure(bytesMax, out nextRevision);
         }
         finally
         {
@@ -138,14 +138,14 @@ public sealed class MvccReadTransaction : IDisposable
     internal bool HasKeysOfLease(long lease) => LeaseIndex.KeysOf(Versions, lease, bytesMax: 1).Count > 0;
 
     /// <summary>A named blob stored with the batches, or null.</summary>
-    public byte[]? GetBlob(ReadOnlySpan<byte> name) => BlobIndex.Get(Versions, name);
+    public byte[]? GetBlob(ReadOnlySpan<byte> name) => NamedBlobReader.Get(Versions, name);
 
     /// <summary>Lists the named blobs with a name prefix, in name order.</summary>
     /// <param name="prefix">The name prefix, or empty for all blobs.</param>
     /// <param name="after">The last name of the previous page, or empty for the first page.</param>
     /// <param name="blobsMax">The maximum number of blobs to return.</param>
     public IReadOnlyList<NamedBlob> ListBlobs(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> after, int blobsMax) =>
-        BlobIndex.List(Versions, prefix, after, blobsMax);
+        NamedBlobReader.List(Versions, prefix, after, blobsMax);
 
     /// <summary>
     /// Reads all versions in revision order: first the keys as of the compacted revision, then all later changes. Passing them to
@@ -159,7 +159,7 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="visit">Receives the versions.</param>
     /// <param name="sortBytesMax">Memory for sorting the compacted versions. Less memory means more passes over the keys.</param>
     public void ReadVersions(VersionVisitor visit, long sortBytesMax) => ReadVersions(
-        visit, (versions, visitor) => new VersionWalk(versions, sortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
+        visit, (versions, visitor) => new SortedVersionWalker(versions, sortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
 
     /// <summary>
     /// Reads the versions that changes created, including deletions, in revision order. Each call reads one part, which may end inside a revision.
@@ -174,7 +174,7 @@ public sealed class MvccReadTransaction : IDisposable
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(revision, CompactedRevision);
         ReadVersions(visit, (versions, visitor) =>
         {
-            ChangeScan scan = new(versions);
+            ChangeCursor scan = new(versions);
             long bytes = 0;
             for (bool found = scan.SeekAtLeast(revision, order); found; found = bytes < bytesMax && scan.MoveNext())
             {
@@ -192,7 +192,7 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="visit">Receives the versions.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public void ReadVersionsUnsorted(VersionVisitor visit) => ReadVersions(
-        visit, static (versions, visitor) => new UnsortedVersions(versions).Walk(visitor));
+        visit, static (versions, visitor) => new UnsortedVersionWalker(versions).Walk(visitor));
 
     /// <summary>
     /// Computes a CRC-32C of the history up to a revision, as etcd's HashKV does. Stores with the same history have the same hash, regardless of
@@ -223,8 +223,8 @@ public sealed class MvccReadTransaction : IDisposable
         _reader.Pin();
         try
         {
-            RevisionHash hashing = new(versions, memoryBytesMax) { Transient = new() { Rules = transient } };
-            return hashing.TryCompute(revision, out hash);
+            EtcdHashKvCalculator hasher = new(versions, memoryBytesMax) { TransientMatcher = new() { Rules = transient } };
+            return hasher.TryCompute(revision, out hash);
         }
         finally
         {
@@ -246,7 +246,7 @@ public sealed class MvccReadTransaction : IDisposable
         _reader.Pin();
         try
         {
-            using SliceHash hash = new(versions, bytesMax);
+            using MvccSliceHasher hash = new(versions, bytesMax);
             return hash.Compute(from, out next);
         }
         finally
@@ -265,9 +265,9 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>Begins a scan of the keys as of the compacted revision. Use it only while this transaction is open.</summary>
-    internal CompactedVersionScan ScanCompactedVersions(long sortBytesMax) => new(Versions, CompactedRevision, sortBytesMax);
+    internal CompactedVersionCursor ScanCompactedVersions(long sortBytesMax) => new(Versions, CompactedRevision, sortBytesMax);
 
-    private void ReadVersions(VersionVisitor visit, Action<VersionReader, VersionWalk.Visitor> walk)
+    private void ReadVersions(VersionVisitor visit, Action<VersionReader, SortedVersionWalker.Visitor> walk)
     {
         ArgumentNullException.ThrowIfNull(visit);
         VersionReader versions = Versions;

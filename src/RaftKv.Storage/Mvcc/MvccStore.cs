@@ -27,7 +27,7 @@ public sealed class MvccStore : IDisposable
 
     private readonly MvccOptions _options;
 
-    // SwitchTo replaces the trees while readers run, so a reader must read this field only once.
+    // SwitchToFile replaces the trees while readers run, so a reader must read this field only once.
     private volatile TreeStore _store;
     private StoreMaintenance _maintenance;
 
@@ -38,33 +38,33 @@ public sealed class MvccStore : IDisposable
     }
 
     /// <summary>The newest format version of the file that this release knows; see <see cref="MvccWriteTransaction.RaiseFormat"/>.</summary>
-    public static int NewestFormat => StoreFormat.Packed;
+    public static int NewestFormat => StoreFormat.PackedValues;
 
     /// <summary>The newest revision; 1 in a fresh store.</summary>
-    public long Revision => _store.Current.Marks[MvccMetaField.Revision] + 1;
+    public long Revision => _store.Current.MetaFields[MvccMetaField.Revision] + 1;
 
     /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
-    public long CompactedRevision => _store.Current.Marks[MvccMetaField.CompactedRevision];
+    public long CompactedRevision => _store.Current.MetaFields[MvccMetaField.CompactedRevision];
 
     /// <summary>Format version of the file as of the newest batch: 2 for a new store, until it is raised.</summary>
-    public int Format => MetaPage.VersionOf(_store.Current.Marks);
+    public int Format => MetaPage.VersionOf(_store.Current.MetaFields);
 
     /// <summary>The log position of the last committed batch.</summary>
-    public StorePosition Applied => PositionOf(_store.Current.Marks);
+    public StorePosition Applied => PositionOf(_store.Current.MetaFields);
 
     /// <summary>The log position of the last checkpoint. Later batches are lost in a crash, and must be replayed.</summary>
-    public StorePosition Durable => PositionOf(_store.Durable.Marks);
+    public StorePosition Durable => PositionOf(_store.LastCheckpoint.MetaFields);
 
     /// <summary>
     /// Whether you should call <see cref="Checkpoint"/>. It becomes true when a replay would take too long, when dirty pages use too much memory, or
     /// when <see cref="Tidy"/> has freed space that only a checkpoint can release.
     /// </summary>
-    public bool CheckpointDue => _store.SinceDurable.InBytes(_store.PageSizeBytes) >= _options.CheckpointBytes
+    public bool CheckpointDue => _store.PendingReplayCost.InBytes(_store.PageSizeBytes) >= _options.CheckpointBytes
         || _store.Cache.Dirty.Bytes > _options.DirtyBytesMax || _maintenance.AwaitsCheckpoint;
 
     /// <summary>Whether compacted versions wait to be removed by <see cref="Tidy"/>.</summary>
     public bool CompactionPending
-        => _store.Current.Marks[MvccMetaField.SweptRevision] < _store.Current.Marks[MvccMetaField.CompactedRevision];
+        => _store.Current.MetaFields[MvccMetaField.SweptRevision] < _store.Current.MetaFields[MvccMetaField.CompactedRevision];
 
     /// <summary>
     /// The first damaged page that any read, write, check or compaction has found since the store was opened; null if none has. The undamaged parts
@@ -81,7 +81,7 @@ public sealed class MvccStore : IDisposable
         get
         {
             TreeStore store = _store;
-            return store.File.OffsetOf(store.FreeList.PageCount) - (store.FreeList.FreeCount + store.FreeList.WaitingCount) * store.PageSizeBytes;
+            return store.File.OffsetOf(store.FreeList.PageCount) - (store.FreeList.FreeCount + store.FreeList.PendingFreeCount) * store.PageSizeBytes;
         }
     }
 
@@ -89,20 +89,20 @@ public sealed class MvccStore : IDisposable
     public long MemoryBytes => _store.Cache.AllocatedBytes;
 
     /// <summary>Whether the last checkpoint still has history that was compacted since.</summary>
-    internal bool CheckpointPrecedesCompaction => _store.Durable.Marks[MvccMetaField.CompactedRevision] < CompactedRevision;
+    internal bool CheckpointPrecedesCompaction => _store.LastCheckpoint.MetaFields[MvccMetaField.CompactedRevision] < CompactedRevision;
 
     /// <inheritdoc cref="MvccMetaField.ErasedRevision"/>
-    internal long ErasedRevision => _store.Current.Marks[MvccMetaField.ErasedRevision];
+    internal long ErasedRevision => _store.Current.MetaFields[MvccMetaField.ErasedRevision];
 
     internal VersionWriter Writer { get; private set; }
 
-    internal BufferedVersions Buffered { get; private set; }
+    internal BufferedVersionWriter VersionBuffer { get; private set; }
 
-    internal KeyEraser Eraser { get; private set; }
+    internal KeyRangeDeleter KeyDeleter { get; private set; }
 
     internal BlobWriter Blobs { get; private set; }
 
-    internal IdleShrinker IdleShrinker { get; private set; }
+    internal IdleFileShrinker IdleShrinker { get; private set; }
 
     internal TreeStore Trees => _store;
 
@@ -113,7 +113,7 @@ public sealed class MvccStore : IDisposable
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(options);
         options.Validate();
-        DumpFile.ExpandInPlace(directory, FileName);
+        DumpFileConverter.ConvertToStoreInPlace(directory, FileName);
         TreeStore store = TreeStore.Open(
             directory, FileName, options.PageSizeBytes, options.CacheBytes, options.ReserveBytes, options.WritesAhead);
         return new MvccStore(store, options);
@@ -127,7 +127,7 @@ public sealed class MvccStore : IDisposable
     public MvccWriteTransaction BeginWrite()
     {
         _store.Throttle(_options.CheckpointBytes);
-        return BeginSlice();
+        return BeginUnthrottledWrite();
     }
 
     /// <summary>Begins a read transaction, which is a snapshot of the last committed batch.</summary>
@@ -145,10 +145,10 @@ public sealed class MvccStore : IDisposable
         try
         {
             reader.Pin();
-            bool isRun = false;
-            bool exists = BufferedVersion.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> value)
-                || TreeReader.TryGet(reader, state.Trees[MvccTree.Keys].Root, key, out value, out isRun);
-            found = exists ? KeyValueEntry.Copy(reader, state.Trees, key, VersionRecord.Parse(value, isRun)) : default;
+            bool isOverflow = false;
+            bool exists = BufferedVersionLookup.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> value)
+                || TreeReader.TryGet(reader, state.Trees[MvccTreeId.Keys].Root, key, out value, out isOverflow);
+            found = exists ? KeyValueEntry.Copy(reader, state.Trees, key, VersionRecord.Parse(value, isOverflow)) : default;
             return exists;
         }
         finally
@@ -175,7 +175,7 @@ public sealed class MvccStore : IDisposable
     /// </returns>
     public bool KeepHeadroom() => _store.KeepHeadroom();
 
-    /// <inheritdoc cref="Pages.FileSpace.HeadroomLeftAfter"/>
+    /// <inheritdoc cref="Pages.FileSpaceAllocator.HeadroomLeftAfter"/>
     internal double HeadroomLeftAfter(long bytes) => _store.Space.HeadroomLeftAfter(bytes);
 
     /// <summary>
@@ -213,7 +213,7 @@ public sealed class MvccStore : IDisposable
 
     /// <summary>Verifies the whole file while the store is in use: checksums, key order, and that each page is either used once or free.</summary>
     /// <param name="progress">Called periodically and at the end. May be null.</param>
-    public CheckReport Check(Action<StoreProgress>? progress = null) => new StoreCheck(_store, progress).Run();
+    public CheckReport Check(Action<StoreProgress>? progress = null) => new StoreIntegrityChecker(_store, progress).Run();
 
     /// <summary>Closes the store without a checkpoint. Batches after <see cref="Durable"/> are lost, unless you replay them from a log.</summary>
     public void Dispose()
@@ -229,8 +229,8 @@ public sealed class MvccStore : IDisposable
     /// <summary>Sets <see cref="ErasedRevision"/> in a batch of its own.</summary>
     internal void MarkErased(long revision)
     {
-        using MvccWriteTransaction batch = BeginSlice();
-        batch.Transaction.Marks[MvccMetaField.ErasedRevision] = revision;
+        using MvccWriteTransaction batch = BeginUnthrottledWrite();
+        batch.Transaction.MetaFields[MvccMetaField.ErasedRevision] = revision;
         batch.Commit(Applied);
     }
 
@@ -239,13 +239,13 @@ public sealed class MvccStore : IDisposable
     /// </summary>
     /// <returns>The old file. Dispose it when the reads that were beginning have their transactions, which keep it open until they end.</returns>
     /// <exception cref="StorageFailedException">The store accepts no more writes, and must be reopened.</exception>
-    internal IDisposable SwitchTo(IStorageDirectory directory, string name)
+    internal IDisposable SwitchToFile(IStorageDirectory directory, string name)
     {
         TreeStore old = _store;
         IdleShrinker.Dispose();
         try
         {
-            TemporaryFile.Commit(directory, name, FileName, replaces: true);
+            TemporaryFile.Commit(directory, name, FileName, overwrite: true);
             Attach(TreeStore.OpenExisting(directory, FileName, _options.CacheBytes, _options.ReserveBytes, _options.WritesAhead));
             return old;
         }
@@ -261,7 +261,7 @@ public sealed class MvccStore : IDisposable
     internal void Fail(string reason) => _store.Pages.Failure ??= reason;
 
     /// <summary>Begins a batch without throttling, for maintenance or as part of another operation.</summary>
-    internal MvccWriteTransaction BeginSlice() => new(this, _store);
+    internal MvccWriteTransaction BeginUnthrottledWrite() => new(this, _store);
 
     /// <summary>Removes about the given number of compacted versions in a separate batch. Returns true if more remain.</summary>
     internal bool CompactStep(int changesMax = 1000) => _maintenance.Sweep(changesMax);
@@ -270,7 +270,7 @@ public sealed class MvccStore : IDisposable
     internal bool MergeStep(int versionsMax = 64) => _maintenance.MergeBuffered(versionsMax);
 
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
-    internal bool ConvertStep(int pagesMax = 64) => _maintenance.Convert(pagesMax);
+    internal bool ConvertStep(int pagesMax = 64) => _maintenance.ConvertValues(pagesMax);
 
     /// <summary>Moves pages from the end of the file into gaps, in a separate batch. Returns true if the round is unfinished.</summary>
     internal bool ShrinkStep(int pagesMax = 256) => _maintenance.Shrink(pagesMax);
@@ -283,17 +283,18 @@ public sealed class MvccStore : IDisposable
             throw new ArgumentException($"The value has {value.Length} bytes, but the limit is {ValueBytesMax} bytes.", nameof(value));
     }
 
-    [MemberNotNull(nameof(_store), nameof(_maintenance), nameof(Buffered), nameof(Writer), nameof(Eraser), nameof(Blobs), nameof(IdleShrinker))]
+    [MemberNotNull(
+        nameof(_store), nameof(_maintenance), nameof(VersionBuffer), nameof(Writer), nameof(KeyDeleter), nameof(Blobs), nameof(IdleShrinker))]
     private void Attach(TreeStore store)
     {
-        Buffered = new BufferedVersions(store, _options);
-        Writer = new VersionWriter(store, Buffered);
-        Eraser = new KeyEraser(store, Writer, Buffered);
+        VersionBuffer = new BufferedVersionWriter(store, _options);
+        Writer = new VersionWriter(store, VersionBuffer);
+        KeyDeleter = new KeyRangeDeleter(store, Writer, VersionBuffer);
         Blobs = new BlobWriter(store);
         _maintenance = new StoreMaintenance(this, store, shrinksWhenIdle: _options.WritesAhead);
-        IdleShrinker = new IdleShrinker(this, _options.IdleMilliseconds);
+        IdleShrinker = new IdleFileShrinker(this, _options.IdleMilliseconds);
         _store = store;
     }
 
-    private static StorePosition PositionOf(long[] marks) => new(marks[MvccMetaField.AppliedTerm], marks[MvccMetaField.AppliedIndex]);
+    private static StorePosition PositionOf(long[] metaFields) => new(metaFields[MvccMetaField.AppliedTerm], metaFields[MvccMetaField.AppliedIndex]);
 }

@@ -18,8 +18,8 @@ public sealed class MvccWriteTransaction : IDisposable
     private readonly TreeTransaction _transaction;
     private readonly VersionReader _versions;
     private long _commandRevision;
-    private int _order;
-    private int _loadedOrder = -1;    // the order of the last version that this batch loaded
+    private int _nextSubRevision;
+    private int _lastLoadedSubRevision = -1;    // the order of the last version that this batch loaded
     private bool _ended;
 
     internal MvccWriteTransaction(MvccStore owner, TreeStore store)
@@ -28,9 +28,9 @@ public sealed class MvccWriteTransaction : IDisposable
         _store = store;
         _transaction = store.BeginWrite();
         owner.Writer.Puts.Clear();     // a batch that failed may have left buffered puts
-        owner.Writer.Transient.Rules = [];
+        owner.Writer.TransientMatcher.Rules = [];
         owner.Writer.DetachedLeases = null;
-        _versions = new VersionReader(store, _transaction.Reader, _transaction.Trees, _transaction.Marks);
+        _versions = new VersionReader(store, _transaction.Reader, _transaction.Trees, _transaction.MetaFields);
         BeginCommand();
     }
 
@@ -63,13 +63,13 @@ public sealed class MvccWriteTransaction : IDisposable
     public long CompactedRevision => _versions.CompactedRevision;
 
     /// <summary>The number of changes that the current command has made.</summary>
-    public int CommandChanges => _order;
+    public int CommandChanges => _nextSubRevision;
 
     /// <summary>Begins the next command: its first change takes the next revision.</summary>
     public void BeginCommand()
     {
         _commandRevision = Revision + 1;
-        _order = 0;
+        _nextSubRevision = 0;
     }
 
     /// <summary>Puts a value.</summary>
@@ -85,8 +85,8 @@ public sealed class MvccWriteTransaction : IDisposable
         MvccStore.CheckLimits(key, value);
         if (!_owner.Writer.Puts.HasRoom(key.Length, value.Length))
             ApplyPuts();
-        long revision = TakeRevision(out int order);
-        _owner.Writer.Put(_transaction, key, value, lease, revision, order);
+        long revision = TakeRevision(out int subRevision);
+        _owner.Writer.Put(_transaction, key, value, lease, revision, subRevision);
         return revision;
     }
 
@@ -101,7 +101,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         MvccStore.CheckLimits(version.Key, version.Value);
-        if (version.Revision < Revision || (version.Revision == Revision && version.Order <= _loadedOrder))
+        if (version.Revision < Revision || (version.Revision == Revision && version.Order <= _lastLoadedSubRevision))
         {
             throw new ArgumentException("Versions must be loaded in ascending order, "
                 + $"but a version of revision {version.Revision} follows one of revision {Revision}.", nameof(version));
@@ -110,7 +110,7 @@ public sealed class MvccWriteTransaction : IDisposable
         {
             VersionReader versions = Versions;
             _transaction.BeginChange(usesReserve: false);
-            _owner.Eraser.Erase(_transaction, versions, new KeyInterval(version.Key.ToArray(), default), 1, version.Revision, version.Order);
+            _owner.KeyDeleter.Delete(_transaction, versions, new KeyInterval(version.Key.ToArray(), default), 1, version.Revision, version.Order);
             _transaction.EndChange();
         }
         else
@@ -118,10 +118,10 @@ public sealed class MvccWriteTransaction : IDisposable
             if (!_owner.Writer.Puts.HasRoom(version.Key.Length, version.Value.Length))
                 ApplyPuts();
             _owner.Writer.Put(_transaction, version.Key, version.Value, version.Lease, version.Revision, version.Order,
-                new VersionOrigin(version.CreateRevision, version.Version - 1));
+                new InitialKeyMetadata(version.CreateRevision, version.Version - 1));
         }
-        _transaction.Marks[MvccMetaField.Revision] = version.Revision - 1;
-        _loadedOrder = version.Order;
+        _transaction.MetaFields[MvccMetaField.Revision] = version.Revision - 1;
+        _lastLoadedSubRevision = version.Order;
         BeginCommand();
     }
 
@@ -156,11 +156,11 @@ public sealed class MvccWriteTransaction : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(keysMax);
         VersionReader versions = Versions;
         _transaction.BeginChange(usesReserve: true);
-        int deleted = _owner.Eraser.Erase(_transaction, versions, new KeyInterval(key, rangeEnd), keysMax, _commandRevision, _order);
+        int deleted = _owner.KeyDeleter.Delete(_transaction, versions, new KeyInterval(key, rangeEnd), keysMax, _commandRevision, _nextSubRevision);
         _transaction.EndChange();
         if (deleted > 0)
             TakeRevision(out _);
-        _order += Math.Max(0, deleted - 1);
+        _nextSubRevision += Math.Max(0, deleted - 1);
         return deleted;
     }
 
@@ -208,7 +208,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         _transaction.ThrowIfChangeFailed();
-        return BlobIndex.Get(_versions, name);
+        return NamedBlobReader.Get(_versions, name);
     }
 
     /// <summary>Lists the named blobs with a name prefix, in name order, including this batch's changes.</summary>
@@ -219,7 +219,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         _transaction.ThrowIfChangeFailed();
-        return BlobIndex.List(_versions, prefix, after, blobsMax);
+        return NamedBlobReader.List(_versions, prefix, after, blobsMax);
     }
 
     /// <summary>Puts a named blob: published with the batch, without a revision. Names have 1 to 128 bytes.</summary>
@@ -248,7 +248,7 @@ public sealed class MvccWriteTransaction : IDisposable
         ThrowIfEnded();
         ArgumentNullException.ThrowIfNull(values);
         ApplyPuts();
-        _owner.Writer.Transient.Rules = values;
+        _owner.Writer.TransientMatcher.Rules = values;
     }
 
     /// <summary>
@@ -265,7 +265,7 @@ public sealed class MvccWriteTransaction : IDisposable
             return RevisionStatus.Compacted;
         if (revision > Revision)
             return RevisionStatus.Future;
-        _transaction.Marks[MvccMetaField.CompactedRevision] = revision;
+        _transaction.MetaFields[MvccMetaField.CompactedRevision] = revision;
         return RevisionStatus.Ok;
     }
 
@@ -278,7 +278,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
-        _transaction.Marks[MvccMetaField.Revision] = checked(_transaction.Marks[MvccMetaField.Revision] + count);
+        _transaction.MetaFields[MvccMetaField.Revision] = checked(_transaction.MetaFields[MvccMetaField.Revision] + count);
         BeginCommand();
     }
 
@@ -301,12 +301,12 @@ public sealed class MvccWriteTransaction : IDisposable
         if (format <= _versions.Format)
             return;
         ApplyPuts();
-        long[] marks = _transaction.Marks;
-        marks[MetaPage.VersionMark] = format;
-        marks[MetaPage.UnpackedMark] = format == StoreFormat.Packed && _transaction.RunPages > 0 ? 1 : 0;
+        long[] metaFields = _transaction.MetaFields;
+        metaFields[MetaPage.FormatVersionField] = format;
+        metaFields[MetaPage.HasUnpackedValuesField] = format == StoreFormat.PackedValues && _transaction.OverflowPageCount > 0 ? 1 : 0;
         // The sweep marks have a different meaning in the new format, so restart the sweep.
-        marks[MvccMetaField.SweepTarget] = marks[MvccMetaField.SweptRevision];
-        marks[MvccMetaField.SweepCursor] = marks[MvccMetaField.SweepCursorOrder] = 0;
+        metaFields[MvccMetaField.SweepTarget] = metaFields[MvccMetaField.SweptRevision];
+        metaFields[MvccMetaField.SweepCursor] = metaFields[MvccMetaField.SweepCursorSubRevision] = 0;
     }
 
     /// <summary>Makes the batch visible to new readers. The batch becomes durable with the next checkpoint.</summary>
@@ -317,8 +317,8 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         ApplyPuts();
-        _transaction.Marks[MvccMetaField.AppliedTerm] = applied.Term;
-        _transaction.Marks[MvccMetaField.AppliedIndex] = applied.Index;
+        _transaction.MetaFields[MvccMetaField.AppliedTerm] = applied.Term;
+        _transaction.MetaFields[MvccMetaField.AppliedIndex] = applied.Index;
         _store.Commit(_transaction);
         _ended = true;
     }
@@ -339,10 +339,10 @@ public sealed class MvccWriteTransaction : IDisposable
         _owner.Writer.ApplyPuts(_transaction);
     }
 
-    private long TakeRevision(out int order)
+    private long TakeRevision(out int subRevision)
     {
-        order = _order++;
-        _transaction.Marks[MvccMetaField.Revision] = _commandRevision - 1;
+        subRevision = _nextSubRevision++;
+        _transaction.MetaFields[MvccMetaField.Revision] = _commandRevision - 1;
         return _commandRevision;
     }
 

@@ -11,24 +11,25 @@ internal sealed class StoreMaintenance(MvccStore owner, TreeStore store, bool sh
 {
     // After this many consecutive rounds that do not make the file smaller, shrinking slows to one round per regular checkpoint. A round takes up to
     // two checkpoints to have an effect, so a longer wait means that an old reader or a busy writer is in the way.
-    private const int FutileRoundsMax = 3;
+    private const int IneffectiveShrinkRoundsMax = 3;
 
     // Removing a value's fragments copies several pages, and the copies of one slice must fit the reserve.
     private const int ChangesOnFullDiskMax = 16;
 
     private readonly HistorySweeper _sweeper = new(owner.Writer);
     private readonly ChangeCompactor _compactor = new(owner.Writer);
-    private readonly BufferedVersionMerger _merger = new(store, owner.Buffered);
-    private readonly ValueConverter _converter = new(store);
+    private readonly BufferedVersionMerger _merger = new(store, owner.VersionBuffer);
+    private readonly ValueFormatUpgrader _converter = new(store);
     private bool _isReserveLow;    // after the last sweep
-    private long _lastSlice;       // the last slice's transaction number
-    private uint _pagesMin = uint.MaxValue;     // the smallest file size after a round, since the last sweep
-    private int _futileRounds;
-    private bool _isInRound;
+    private long _lastStepTransaction;       // the last slice's transaction number
+    private uint _smallestPageCount = uint.MaxValue;     // the smallest file size after a round, since the last sweep
+    private int _ineffectiveShrinkRounds;
+    private bool _isShrinking;
 
     /// <summary>Whether slices have freed enough pages to justify a checkpoint, and can free no more until it happens.</summary>
-    public bool AwaitsCheckpoint => SweepNeedsCheckpoint || (!SweepDue && (!_isInRound || WaitsForIdle) && _futileRounds < FutileRoundsMax
-        && _lastSlice > store.Durable.Transaction && store.Shrinker.IsWorthCheckpoint(store.SinceDurable.Pages));
+    public bool AwaitsCheckpoint => SweepNeedsCheckpoint
+        || (!SweepDue && (!_isShrinking || WaitsForIdle) && _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
+        && _lastStepTransaction > store.LastCheckpoint.Transaction && store.Shrinker.IsWorthCheckpoint(store.PendingReplayCost.Pages));
 
     /// <summary>Whether there is maintenance work to do.</summary>
     public bool IsDue => SweepDue || ShrinkDue || _merger.IsDue(store.Current) || _converter.IsDue;
@@ -37,46 +38,46 @@ internal sealed class StoreMaintenance(MvccStore owner, TreeStore store, bool sh
     public bool SweepDue => owner.CompactionPending && !SweepNeedsCheckpoint;
 
     /// <summary>Whether pages should be moved toward the start of the file.</summary>
-    public bool ShrinkDue => !SweepNeedsCheckpoint && !WaitsForIdle && (_isInRound || (store.Shrinker.IsDue && MayBeginRound));
+    public bool ShrinkDue => !SweepNeedsCheckpoint && !WaitsForIdle && (_isShrinking || (store.Shrinker.IsDue && MayBeginShrinkRound));
 
     private bool WaitsForIdle => shrinksWhenIdle && store.Shrinker.CanWaitForIdle;
 
     // Removing fragments copies their leaves. On a full disk, a checkpoint must free the originals before the copies use up the reserve.
-    private bool SweepNeedsCheckpoint => _isReserveLow && owner.CompactionPending && _lastSlice > store.Durable.Transaction;
+    private bool SweepNeedsCheckpoint => _isReserveLow && owner.CompactionPending && _lastStepTransaction > store.LastCheckpoint.Transaction;
 
-    private bool MayBeginRound => _futileRounds < FutileRoundsMax
-        ? _lastSlice <= store.Durable.Transaction
-        : _lastSlice < store.Durable.Transaction;
+    private bool MayBeginShrinkRound => _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
+        ? _lastStepTransaction <= store.LastCheckpoint.Transaction
+        : _lastStepTransaction < store.LastCheckpoint.Transaction;
 
     /// <summary>Resets the count of shrink rounds that had no effect.</summary>
-    public void RetryShrinking() => _futileRounds = 0;
+    public void RetryShrinking() => _ineffectiveShrinkRounds = 0;
 
     /// <summary>Removes compacted versions in a separate batch. Returns true if more remain.</summary>
     public bool Sweep(int changesMax)
     {
         if (!owner.CompactionPending)
             return false;
-        using MvccWriteTransaction batch = owner.BeginSlice();
-        if (store.Space.IsDiskFull && batch.Versions.Format >= StoreFormat.Packed)
+        using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
+        if (store.Space.IsDiskFull && batch.Versions.Format >= StoreFormat.PackedValues)
             changesMax = Math.Min(changesMax, ChangesOnFullDiskMax);
-        if (batch.Versions.Format >= StoreFormat.Carrying)
+        if (batch.Versions.Format >= StoreFormat.EmbeddedPreviousVersions)
             _compactor.Step(batch.Transaction, batch.Versions, changesMax);
         else
             _sweeper.Step(batch.Transaction, batch.Versions, changesMax);
-        store.Writer.Values.RemoveFreed(batch.Transaction);
+        store.Writer.Values.RemoveFreedFragments(batch.Transaction);
         _isReserveLow = store.Space.IsReserveLow;
-        CommitFreeing(batch);
+        CommitAndResetShrinking(batch);
         return owner.CompactionPending;
     }
 
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
-    public bool Convert(int pagesMax)
+    public bool ConvertValues(int pagesMax)
     {
         if (!_converter.IsDue)
             return false;
-        using MvccWriteTransaction batch = owner.BeginSlice();
+        using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
         _converter.Step(batch.Transaction, pagesMax);
-        CommitFreeing(batch);
+        CommitAndResetShrinking(batch);
         _converter.Advance();
         return _converter.IsDue;
     }
@@ -86,7 +87,7 @@ internal sealed class StoreMaintenance(MvccStore owner, TreeStore store, bool sh
     {
         if (!_merger.IsDue(store.Current))
             return false;
-        using MvccWriteTransaction batch = owner.BeginSlice();
+        using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
         _merger.Step(batch.Transaction, batch.Versions, versionsMax);
         batch.Commit(owner.Applied);
         _merger.Advance();
@@ -96,29 +97,29 @@ internal sealed class StoreMaintenance(MvccStore owner, TreeStore store, bool sh
     /// <summary>Moves pages in a separate batch. Returns true if the round over the trees is unfinished.</summary>
     public bool Shrink(int pagesMax)
     {
-        using MvccWriteTransaction batch = owner.BeginSlice();
+        using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
         // IdleShrinker calls this on another thread, so update all round state while the batch holds the write lock.
-        bool hasMore = _isInRound = store.Shrinker.Step(batch.Transaction, pagesMax);
+        bool hasMore = _isShrinking = store.Shrinker.Step(batch.Transaction, pagesMax);
         if (!hasMore)
         {
-            _futileRounds = store.FreeList.PageCount < _pagesMin ? 0 : _futileRounds + 1;
-            _pagesMin = Math.Min(_pagesMin, store.FreeList.PageCount);
+            _ineffectiveShrinkRounds = store.FreeList.PageCount < _smallestPageCount ? 0 : _ineffectiveShrinkRounds + 1;
+            _smallestPageCount = Math.Min(_smallestPageCount, store.FreeList.PageCount);
         }
         Commit(batch);
         return hasMore;
     }
 
     // Commits a slice that freed pages, so that shrinking may have an effect again.
-    private void CommitFreeing(MvccWriteTransaction batch)
+    private void CommitAndResetShrinking(MvccWriteTransaction batch)
     {
         Commit(batch);
-        _futileRounds = 0;
-        _pagesMin = uint.MaxValue;
+        _ineffectiveShrinkRounds = 0;
+        _smallestPageCount = uint.MaxValue;
     }
 
     private void Commit(MvccWriteTransaction batch)
     {
-        _lastSlice = batch.Transaction.Number;
+        _lastStepTransaction = batch.Transaction.Number;
         batch.Transaction.IsMaintenance = true;
         batch.Commit(owner.Applied);
     }

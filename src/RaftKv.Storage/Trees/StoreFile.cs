@@ -15,7 +15,7 @@ internal static class StoreFile
             Initialize(file, pageSizeBytes);
             file.Flush();
         }
-        TemporaryFile.Commit(directory, temporary, name, replaces: false);
+        TemporaryFile.Commit(directory, temporary, name, overwrite: false);
     }
 
     /// <summary>Writes an empty store to an empty file, without flushing it.</summary>
@@ -60,6 +60,6 @@ internal static class StoreFile
         PageCount = (uint)((PageFile.MetaAreaBytes + pageSizeBytes - 1) / pageSizeBytes),
         FreeList = PagePointer.None,
         Trees = new TreeRoot[MetaPage.RootCount],
-        Marks = new long[MetaPage.MarkCount],
+        MetaFields = new long[MetaPage.MetaFieldCount],
     };
 }

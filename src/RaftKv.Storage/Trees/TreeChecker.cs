@@ -11,11 +11,11 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     public const int DefectsMax = 100;
 
     private readonly byte[] _buffer = GC.AllocateArray<byte>(store.PageSizeBytes, pinned: true);
-    private readonly byte[] _runBuffer = new byte[1 << 16];
-    private readonly FragmentLedger _ledger = new();
-    private PagePointer? _fragments;     // the root of the fragment tree, if that tree is intact
+    private readonly byte[] _overflowBuffer = new byte[1 << 16];
+    private readonly FragmentCoverageChecker _fragmentCoverage = new();
+    private PagePointer? _fragmentRoot;     // the root of the fragment tree, if that tree is intact
     private byte[] _value = [];
-    private long _runCount;
+    private long _overflowCount;
 
     public List<string> Defects { get; } = [];
 
@@ -23,18 +23,18 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     public Action<long>? PageReached { get; set; }
 
     /// <summary>Pages found so far.</summary>
-    public PageBitmap Reached { get; } = NewBitmap(pageCount);
+    public PageBitmap ReachedPages { get; } = NewBitmap(pageCount);
 
     /// <summary>Checks all trees of one state, and their values.</summary>
     public void Check(TreeRoot[] trees)
     {
         Check(MetaPage.FragmentTree, trees[MetaPage.FragmentTree]);
         // A damaged page of fragments is reported once, and not again for each value in it.
-        _fragments = Defects.Count == 0 ? trees[MetaPage.FragmentTree].Root : null;
+        _fragmentRoot = Defects.Count == 0 ? trees[MetaPage.FragmentTree].Root : null;
         for (int tree = 0; tree < MetaPage.TreeCount; tree++)
             Check(tree, trees[tree]);
-        if (!_ledger.IsBalanced && Defects.Count == 0)
-            Report($"the fragments hold {_ledger.StoredBytes} bytes, but values refer to {_ledger.ReferencedBytes} bytes");
+        if (!_fragmentCoverage.IsBalanced && Defects.Count == 0)
+            Report($"the fragments hold {_fragmentCoverage.StoredBytes} bytes, but values refer to {_fragmentCoverage.ReferencedBytes} bytes");
     }
 
     private void Check(int tree, TreeRoot root)
@@ -50,7 +50,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     {
         if (page < store.File.FirstPage || page >= pageCount)
             Report($"{source} leads to page {page}, outside of the file");
-        else if (Reached[page])
+        else if (ReachedPages[page])
             Report($"page {page} is used twice, the second time by {source}");
         else
             Mark(page);
@@ -64,8 +64,8 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
 
     private void Mark(uint page)
     {
-        Reached.Set(page);
-        PageReached?.Invoke(Reached.Count);
+        ReachedPages.Set(page);
+        PageReached?.Invoke(ReachedPages.Count);
     }
 
     private static PageBitmap NewBitmap(uint pageCount) => new(pageCount);
@@ -96,49 +96,49 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     {
         for (int i = 0; i < page.Count; i++)
         {
-            CheckKeyRun(page, i);
-            if ((page.ValueInfo(i) & NodePage.RunFlag) != 0)
-                CheckValue(page.Number, page.Reference(i));
+            CheckKeyOverflow(page, i);
+            if ((page.ValueLengthAndFlag(i) & NodePage.OverflowFlag) != 0)
+                CheckValue(page.Number, page.GetValueReference(i));
         }
         return page.Count;
     }
 
     private long CheckFragments(NodePage page, byte[]? high)
     {
-        Span<byte> end = stackalloc byte[Fragments.KeyBytes];
+        Span<byte> end = stackalloc byte[ValueFragmentTree.KeyBytes];
         for (int i = 0; i < page.Count; i++)
         {
-            if (page.KeyLength(i) != Fragments.KeyBytes || page.HasRun(i))
+            if (page.KeyLength(i) != ValueFragmentTree.KeyBytes || page.HasOverflow(i))
             {
                 Report($"page {page.Number} has an entry at slot {i} that is not a fragment");
                 continue;
             }
-            long position = Fragments.PositionOf(page, i, store.File);
-            _ledger.AddFragment(position, page.Value(i).Length);
-            Fragments.WriteKey(end, position + page.Value(i).Length);
+            long position = ValueFragmentTree.PositionOf(page, i, store.File);
+            _fragmentCoverage.AddFragment(position, page.Value(i).Length);
+            ValueFragmentTree.WriteKey(end, position + page.Value(i).Length);
         }
         if (high is not null && end.SequenceCompareTo(high) > 0)
             Report($"the last fragment of page {page.Number} extends into the range of the next page");
         return page.Count;
     }
 
-    private void CheckValue(uint owner, ValueReference value)
+    private void CheckValue(uint ownerPage, ValueReference value)
     {
         int defectsBefore = Defects.Count;
-        if (value.IsFragments)
+        if (value.IsFragmented)
         {
-            _runCount++;
-            _ledger.AddReference(value.Location, value.StoredLength);
+            _overflowCount++;
+            _fragmentCoverage.AddReference(value.Location, value.StoredLength);
         }
         else
         {
-            CheckRun("a value", owner, value.Run);
+            CheckOverflow("a value", ownerPage, value.Overflow);
         }
-        if (!value.IsCompressed || Defects.Count > defectsBefore || (value.IsFragments && _fragments is null))
+        if (!value.IsCompressed || Defects.Count > defectsBefore || (value.IsFragmented && _fragmentRoot is null))
             return;
         try
         {
-            TreeValue.Read(reader, _fragments.GetValueOrDefault(), value, Scratch.Reserve(ref _value, value.Length));
+            TreeValueReader.Read(reader, _fragmentRoot.GetValueOrDefault(), value, ScratchBuffer.Reserve(ref _value, value.Length));
         }
         catch (StorageException exception) when (IsUnreadable(exception))
         {
@@ -155,14 +155,14 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         long count = 0;
         for (int i = 0; i < page.Count && Defects.Count < DefectsMax; i++)
         {
-            CheckKeyRun(page, i);
+            CheckKeyOverflow(page, i);
             byte[]? from = i == 0 ? low : KeyOf(page, i);
             byte[]? to = i + 1 < page.Count ? KeyOf(page, i + 1) : high;
-            long runs = _runCount;
+            long overflowCountBefore = _overflowCount;
             long childEntries = CheckPage(tree, page.Child(i), page.Level - 1, from, to);
-            if (childEntries != page.ChildCount(i) && Defects.Count == 0)
-                Report($"page {page.Number} counts {page.ChildCount(i)} entries below slot {i} but there are {childEntries}");
-            if (page.IsRunFree(i) && _runCount > runs)
+            if (childEntries != page.SubtreeEntryCount(i) && Defects.Count == 0)
+                Report($"page {page.Number} counts {page.SubtreeEntryCount(i)} entries below slot {i} but there are {childEntries}");
+            if (page.HasNoOverflow(i) && _overflowCount > overflowCountBefore)
                 Report($"page {page.Number} marks the subtree at slot {i} as having no overflow pages, but it has some");
             count += childEntries;
         }
@@ -177,8 +177,8 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         {
             if (KeyOf(page, i) is not byte[] key)
                 continue;
-            int order = last is null ? 1 : key.AsSpan().SequenceCompareTo(last);
-            if (order < 0 || (order == 0 && !first) || (high is not null && key.AsSpan().SequenceCompareTo(high) >= 0))
+            int comparison = last is null ? 1 : key.AsSpan().SequenceCompareTo(last);
+            if (comparison < 0 || (comparison == 0 && !first) || (high is not null && key.AsSpan().SequenceCompareTo(high) >= 0))
             {
                 Report($"page {number} has its keys out of order at slot {i}");
                 return;
@@ -188,26 +188,26 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         }
     }
 
-    private void CheckKeyRun(NodePage page, int index)
+    private void CheckKeyOverflow(NodePage page, int index)
     {
         if (page.IsLongKey(index))
-            CheckRun("a key", page.Number, page.KeyRun(index));
+            CheckOverflow("a key", page.Number, page.GetKeyOverflow(index));
     }
 
-    private void CheckRun(string source, uint owner, RunReference run)
+    private void CheckOverflow(string source, uint ownerPage, OverflowReference overflow)
     {
-        _runCount++;
-        uint pages = run.PageCount(store.PageSizeBytes);
+        _overflowCount++;
+        uint pages = overflow.PageCount(store.PageSizeBytes);
         for (uint i = 0; i < pages && Defects.Count < DefectsMax; i++)
-            MarkReached(run.Page + i, $"{source} of page {owner}");
-        uint running = uint.MaxValue;
+            MarkReached(overflow.Page + i, $"{source} of page {ownerPage}");
+        uint runningChecksum = uint.MaxValue;
         try
         {
-            for (long done = 0; done < run.Length; done += _runBuffer.Length)
+            for (long done = 0; done < overflow.Length; done += _overflowBuffer.Length)
             {
-                Span<byte> part = _runBuffer.AsSpan(0, (int)Math.Min(_runBuffer.Length, run.Length - done));
-                store.File.ReadUnchecked(store.File.OffsetOf(run.Page) + done, part);
-                running = PageChecksum.Append(running, part);
+                Span<byte> part = _overflowBuffer.AsSpan(0, (int)Math.Min(_overflowBuffer.Length, overflow.Length - done));
+                store.File.ReadUnchecked(store.File.OffsetOf(overflow.Page) + done, part);
+                runningChecksum = PageChecksum.Append(runningChecksum, part);
             }
         }
         catch (StorageException exception) when (IsUnreadable(exception))
@@ -215,8 +215,8 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             Report(exception.Message);
             return;
         }
-        if (PageChecksum.Finish(running) != run.Checksum)
-            Report(store.File.Corrupt(run.Page, $"{source} of page {owner} fails its checksum").Message);
+        if (PageChecksum.Finish(runningChecksum) != overflow.Checksum)
+            Report(store.File.ReportCorruption(overflow.Page, $"{source} of page {ownerPage} fails its checksum").Message);
     }
 
     // Loads a page from the file, or from memory if it has not been written yet.
@@ -234,7 +234,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             {
                 if (new NodePage(address).Validate(pointer.Page, bytes.Length) is not string defect)
                     return bytes;
-                Report(store.File.Corrupt(pointer.Page, defect).Message);
+                Report(store.File.ReportCorruption(pointer.Page, defect).Message);
             }
         }
         catch (StorageException exception) when (IsUnreadable(exception))

@@ -9,7 +9,7 @@ internal static class TreeLimits
     public const int KeyBytesMax = 40 << 10;
 
     /// <summary>Bytes of a long key in its cell, for the smallest page size.</summary>
-    public const int LongInlineBytesMin = PageFile.PageSizeMin / 16;
+    public const int LongKeyInlineBytesMin = PageFile.PageSizeMin / 16;
 
     private const int ValueBytesMin = 64;
 
@@ -18,16 +18,16 @@ internal static class TreeLimits
 
     /// <summary>Returns the length of the longest key that is stored fully inline.</summary>
     public static int InlineKeyBytesMax(int pageSizeBytes)
-        => CellBytesMax(pageSizeBytes) - NodePage.LeafCellBytes - RunReference.Bytes - ValueBytesMin;
+        => CellBytesMax(pageSizeBytes) - NodePage.LeafCellHeaderBytes - OverflowReference.Bytes - ValueBytesMin;
 
     /// <summary>How many bytes of a longer key are in its cell.</summary>
-    public static int LongInlineBytes(int pageSizeBytes) => pageSizeBytes / 16;
+    public static int LongKeyInlineBytes(int pageSizeBytes) => pageSizeBytes / 16;
 
     /// <summary>Bytes that a key takes in its cell.</summary>
     public static int StoredKeyBytes(int pageSizeBytes, int keyBytes)
-        => keyBytes <= InlineKeyBytesMax(pageSizeBytes) ? keyBytes : LongInlineBytes(pageSizeBytes) + RunReference.Bytes;
+        => keyBytes <= InlineKeyBytesMax(pageSizeBytes) ? keyBytes : LongKeyInlineBytes(pageSizeBytes) + OverflowReference.Bytes;
 
     /// <summary>The most bytes of value that fit the cell of a key.</summary>
     public static int InlineValueBytesMax(int pageSizeBytes, int keyBytes)
-        => CellBytesMax(pageSizeBytes) - NodePage.LeafCellBytes - StoredKeyBytes(pageSizeBytes, keyBytes);
+        => CellBytesMax(pageSizeBytes) - NodePage.LeafCellHeaderBytes - StoredKeyBytes(pageSizeBytes, keyBytes);
 }

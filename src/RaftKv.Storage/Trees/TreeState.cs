@@ -3,12 +3,12 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>All trees as of one published transaction. Immutable; readers hold one for as long as they read.</summary>
-internal sealed class TreeState(long transaction, TreeRoot[] trees, long[] marks)
+internal sealed class TreeState(long transaction, TreeRoot[] trees, long[] metaFields)
 {
     public long Transaction => transaction;
 
     public TreeRoot[] Trees => trees;
 
     /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
-    public long[] Marks => marks;
+    public long[] MetaFields => metaFields;
 }

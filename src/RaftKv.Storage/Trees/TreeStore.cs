@@ -6,11 +6,11 @@ namespace RaftKv.Storage.Trees;
 /// <summary>Copy-on-write B+trees in one file. One writer, any number of snapshot readers and a checkpoint can run concurrently.</summary>
 internal sealed class TreeStore : IDisposable
 {
-    private readonly WriterGate _writeLock = new();
-    private readonly TransactionPages _lists = new();
+    private readonly StoreWriteLock _writeLock = new();
+    private readonly TransactionPageLists _pageLists = new();
     private readonly Checkpointer _checkpointer;
 
-    private TreeStore(StorePages pages, MetaPage meta, List<uint> freeListPages)
+    private TreeStore(PageManager pages, MetaPage meta, List<uint> freeListPages)
     {
         Pages = pages;
         Writer = new TreeWriter(PageSizeBytes);
@@ -18,7 +18,7 @@ internal sealed class TreeStore : IDisposable
         _checkpointer = new Checkpointer(pages, _writeLock, Shrinker, meta, freeListPages);
     }
 
-    public StorePages Pages { get; }
+    public PageManager Pages { get; }
 
     public PageFile File => Pages.File;
 
@@ -26,17 +26,17 @@ internal sealed class TreeStore : IDisposable
 
     public PageFreeList FreeList => Pages.FreeList;
 
-    public FileSpace Space => Pages.Space;
+    public FileSpaceAllocator Space => Pages.Space;
 
     public int PageSizeBytes => Pages.PageSizeBytes;
 
     public TreeState Current => Pages.Current;
 
-    /// <inheritdoc cref="Checkpointer.Durable"/>
-    public MetaPage Durable => _checkpointer.Durable;
+    /// <inheritdoc cref="Checkpointer.LastCheckpoint"/>
+    public MetaPage LastCheckpoint => _checkpointer.LastCheckpoint;
 
-    /// <inheritdoc cref="Checkpointer.SinceDurable"/>
-    public ReplayCost SinceDurable => _checkpointer.SinceDurable;
+    /// <inheritdoc cref="Checkpointer.PendingReplayCost"/>
+    public ReplayCost PendingReplayCost => _checkpointer.PendingReplayCost;
 
     public TreeWriter Writer { get; }
 
@@ -44,16 +44,16 @@ internal sealed class TreeStore : IDisposable
 
     /// <summary>Opens the store of a directory, making an empty one when there is none.</summary>
     public static TreeStore Open(IStorageDirectory directory, string name, int pageSizeBytes, long cacheBytes, long reserveBytes = 0,
-        bool writesAhead = false)
+        bool writesInBackground = false)
     {
         if (!directory.Exists(name))
             StoreFile.Create(directory, name, pageSizeBytes);
-        return OpenExisting(directory, name, cacheBytes, reserveBytes, writesAhead);
+        return OpenExisting(directory, name, cacheBytes, reserveBytes, writesInBackground);
     }
 
     /// <summary>Opens an existing store.</summary>
     public static TreeStore OpenExisting(IStorageDirectory directory, string name, long cacheBytes, long reserveBytes = 0,
-        bool writesAhead = false)
+        bool writesInBackground = false)
     {
         IStorageFile file = directory.Open(name);
         try
@@ -62,7 +62,7 @@ internal sealed class TreeStore : IDisposable
             var pages = new PageFile(file, meta.PageSizeBytes);
             var freeListPages = new List<uint>();
             PageBitmap free = FreeListCodec.Read(pages, meta, freeListPages);
-            return new TreeStore(new StorePages(pages, meta, free, cacheBytes, reserveBytes, writesAhead), meta, freeListPages);
+            return new TreeStore(new PageManager(pages, meta, free, cacheBytes, reserveBytes, writesInBackground), meta, freeListPages);
         }
         catch
         {
@@ -123,7 +123,7 @@ internal sealed class TreeStore : IDisposable
         _checkpointer.Suspend();
         try
         {
-            free = FreeList.FreeInCheckpoint();
+            free = FreeList.GetFreePagesForCheckpoint();
             freeListPages = [.. _checkpointer.FreeListPages];
             PageReader reader = BeginRead(out state);
             // Register as older than the root. The check verifies copies of pages, so it needs checksums that a checkpoint of this root would
@@ -144,7 +144,7 @@ internal sealed class TreeStore : IDisposable
         try
         {
             ObjectDisposedException.ThrowIf(Pages.IsClosed, this);
-            meta = Durable;
+            meta = LastCheckpoint;
             ReaderSlot slot = Pages.Readers.Acquire();
             Interlocked.Exchange(ref slot.Snapshot, meta.Transaction);
             return new PageReader(Cache, Pages.Readers, slot);
@@ -162,8 +162,8 @@ internal sealed class TreeStore : IDisposable
         try
         {
             Pages.PrepareTransaction();
-            _lists.Clear();
-            return new TreeTransaction(Pages, Current, _lists);
+            _pageLists.Clear();
+            return new TreeTransaction(Pages, Current, _pageLists);
         }
         catch
         {
@@ -172,7 +172,7 @@ internal sealed class TreeStore : IDisposable
         }
     }
 
-    /// <inheritdoc cref="FileSpace.KeepHeadroom"/>
+    /// <inheritdoc cref="FileSpaceAllocator.KeepHeadroom"/>
     public bool KeepHeadroom()
     {
         _writeLock.Enter();
@@ -193,27 +193,29 @@ internal sealed class TreeStore : IDisposable
     public void Commit(TreeTransaction transaction)
     {
         transaction.ThrowIfChangeFailed();
-        Writer.Values.RemoveFreed(transaction);
+        Writer.Values.RemoveFreedFragments(transaction);
         if (Pages.CheckpointingTransaction != 0)
         {
-            Pages.WriterReader.Pin();
-            Cache.Checksums.Seal(transaction.Unsealed);
+            Pages.WriterPageReader.Pin();
+            Cache.Checksums.FillChildChecksums(transaction.BranchesNeedingChecksums);
         }
-        Pages.Publish(new TreeState(transaction.Number, transaction.Trees, transaction.Marks));
+        Pages.Publish(new TreeState(transaction.Number, transaction.Trees, transaction.MetaFields));
         FreeList.AddFreed(transaction.Number, transaction.FreedVolatile, inCheckpoint: false);
-        FreeList.AddYoung(transaction.Number, transaction.FreedYoung, transaction.YoungCreatedIn, inCheckpoint: false);
-        FreeList.AddYoung(transaction.Number, transaction.FreedYoungDurable, transaction.YoungCreatedIn, inCheckpoint: true);
+        FreeList.AddShortLivedPages(
+            transaction.Number, transaction.FreedShortLived, transaction.OldestShortLivedPageTransaction, inCheckpoint: false);
+        FreeList.AddShortLivedPages(
+            transaction.Number, transaction.FreedShortLivedDurable, transaction.OldestShortLivedPageTransaction, inCheckpoint: true);
         FreeList.AddFreed(transaction.Number, transaction.FreedDurable, inCheckpoint: true);
         _checkpointer.OnCommit(transaction);
         Shrinker.OnCommit(transaction);
-        Pages.WriterReader.Unpin();
+        Pages.WriterPageReader.Unpin();
         _writeLock.Leave();
     }
 
     /// <summary>Discards the transaction's changes.</summary>
     public void Rollback(TreeTransaction transaction)
     {
-        Pages.WriterReader.Unpin();
+        Pages.WriterPageReader.Unpin();
         Pages.Spiller.WaitForWrites();
         Cache.Discard(transaction.Created);
         foreach (uint page in transaction.Created)
@@ -227,7 +229,7 @@ internal sealed class TreeStore : IDisposable
     /// <inheritdoc cref="Checkpointer.Throttle"/>
     public void Throttle(long bytesMax) => _checkpointer.Throttle(bytesMax);
 
-    /// <inheritdoc cref="WriterGate.YieldToWaiter"/>
+    /// <inheritdoc cref="StoreWriteLock.YieldToWaiter"/>
     public void YieldToWaiter() => _writeLock.YieldToWaiter();
 
     /// <summary>Closes the store without a checkpoint. The memory is freed when the last reader ends.</summary>

@@ -9,8 +9,8 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
     private const int BatchBytesMax = 80 << 10;
     private const int GapBytesMax = 4 << 10;
 
-    private long _bytes;
-    private int _count;
+    private long _bytesRead;
+    private int _entriesRead;
 
     /// <summary>Reads the entries at the given locations, up to the byte limit.</summary>
     /// <param name="first">The first entry's index. The other entries are consecutive.</param>
@@ -20,15 +20,15 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
     {
         while (!locations.IsEmpty)
         {
-            if (locations[0].Length == EntryLocation.Hole)
-                throw Damaged(locations[0], $"entry {first} of group {group} was lost in a damaged region before this offset");
+            if (locations[0].Length == EntryLocation.LostEntryLength)
+                throw CorruptionError(locations[0], $"entry {first} of group {group} was lost in a damaged region before this offset");
             int batchCount = CountAdjacent(locations);
             if (!TryReadBatch(first, locations[..batchCount], out bool shouldContinue))
             {
                 // The unreadable sector may be between two entries, so retry with a single entry.
                 batchCount = 1;
                 if (!TryReadBatch(first, locations[..batchCount], out shouldContinue))
-                    throw Damaged(locations[0], $"the device cannot read entry {first} of group {group}");
+                    throw CorruptionError(locations[0], $"the device cannot read entry {first} of group {group}");
             }
             if (!shouldContinue)
                 break;
@@ -36,17 +36,17 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
             locations = locations[batchCount..];
         }
 
-        return _count;
+        return _entriesRead;
     }
 
     /// <summary>Returns the header of a record, which must be the given entry and intact.</summary>
     public static RecordHeader Verify(EntryLocation location, ReadOnlySpan<byte> record, long group, long index)
     {
-        bool isIntact = RecordHeader.TryRead(record, location.Segment.Header.Seed, location.Offset, out RecordHeader header)
+        bool isIntact = RecordHeader.TryRead(record, location.Segment.Header.ChecksumSeed, location.Offset, out RecordHeader header)
             && header.Type is RecordType.Entry or RecordType.Repair
-            && header.Group == group && header.Index == index && header.Length == location.Length
+            && header.Group == group && header.Index == index && header.PayloadLength == location.Length
             && Crc32C.Compute(record[RecordHeader.Bytes..]) == header.PayloadChecksum;
-        return isIntact ? header : throw Damaged(location, $"entry {index} of group {group} is damaged");
+        return isIntact ? header : throw CorruptionError(location, $"entry {index} of group {group} is damaged");
     }
 
     private static int CountAdjacent(ReadOnlySpan<EntryLocation> locations)
@@ -58,7 +58,7 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
         {
             EntryLocation next = locations[count];
             long nextEnd = next.Offset + RecordHeader.SizeOf(next.Length);
-            bool isIntact = next.Length != EntryLocation.Hole && next.Segment == start.Segment;
+            bool isIntact = next.Length != EntryLocation.LostEntryLength && next.Segment == start.Segment;
             bool isClose = next.Offset >= end && next.Offset - end <= GapBytesMax;
             if (!isIntact || !isClose || nextEnd - start.Offset > BatchBytesMax)
                 break;
@@ -97,11 +97,11 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
             int begin = (int)(location.Offset - start);
             ReadOnlyMemory<byte> record = buffer.AsMemory(begin, RecordHeader.SizeOf(location.Length));
             WalEntry entry = Decode(location, record, first + i);
-            _bytes += entry.Payload.Length;
-            if (_bytes > maxBytes && _count > 0)
+            _bytesRead += entry.Payload.Length;
+            if (_bytesRead > maxBytes && _entriesRead > 0)
                 return false;
             destination.Add(entry);
-            _count++;
+            _entriesRead++;
         }
 
         return true;
@@ -110,7 +110,7 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
     private WalEntry Decode(EntryLocation location, ReadOnlyMemory<byte> record, long index)
     {
         RecordHeader header = Verify(location, record.Span, group, index);
-        ReadOnlyMemory<byte> payload = record.Slice(RecordHeader.Bytes, header.Length);
+        ReadOnlyMemory<byte> payload = record.Slice(RecordHeader.Bytes, header.PayloadLength);
         if ((header.Flags & RecordFlags.Compressed) != 0)
             payload = Decompress(location, payload.Span, header);
         return new WalEntry(index, header.Tag, header.Kind, payload);
@@ -121,9 +121,9 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
         byte[] raw = GC.AllocateUninitializedArray<byte>(header.RawLength);
         return codec.TryDecompress(stored, raw)
             ? raw
-            : throw Damaged(location, $"entry {header.Index} of group {group} is intact but does not decompress");
+            : throw CorruptionError(location, $"entry {header.Index} of group {group} is intact but does not decompress");
     }
 
-    private static StorageCorruptException Damaged(EntryLocation location, string reason) =>
+    private static StorageCorruptException CorruptionError(EntryLocation location, string reason) =>
         new(location.Segment.Name, location.Offset, reason);
 }

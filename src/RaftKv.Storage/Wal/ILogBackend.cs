@@ -31,9 +31,9 @@ internal interface ILogBackend : IDisposable
 
     void RetryReserveSpace();
 
-    IReadOnlyList<string> CopyDamaged();
+    IReadOnlyList<string> CopyDamagedSegments();
 
-    IReadOnlyList<string> DeleteDamaged();
+    IReadOnlyList<string> DeleteDamagedSegments();
 
     bool CanErase { get; }
 

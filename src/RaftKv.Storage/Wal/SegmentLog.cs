@@ -8,9 +8,9 @@ internal sealed class SegmentLog : ILogBackend
 {
     private readonly LogState _state;
     private readonly LogWriter _writer;
-    private readonly CommitQueue _queue;
+    private readonly GroupCommitQueue _queue;
     private readonly WalOptions _options;
-    private readonly SegmentFiles _files;
+    private readonly SegmentFileManager _files;
     private volatile bool _disposed;
 
     private SegmentLog(RecoveredLog recovered, WalOptions options)
@@ -21,7 +21,7 @@ internal sealed class SegmentLog : ILogBackend
         _files = recovered.Files;
         _state = new LogState(recovered);
         _writer = new LogWriter(_state, recovered, options);
-        _queue = new CommitQueue(_writer.WriteBytesMax, _writer.Commit);
+        _queue = new GroupCommitQueue(_writer.WriteBytesMax, _writer.Commit);
     }
 
     public WalRecoveryReport Recovery { get; }
@@ -43,8 +43,8 @@ internal sealed class SegmentLog : ILogBackend
 
     public bool CanErase => true;
 
-    /// <inheritdoc cref="LogState.Generation"/>
-    public long Generation => _state.Generation;
+    /// <inheritdoc cref="LogState.LayoutVersion"/>
+    public long LayoutVersion => _state.LayoutVersion;
 
     /// <summary>The number of the segment that is being written.</summary>
     public long CurrentSegment
@@ -101,7 +101,7 @@ internal sealed class SegmentLog : ILogBackend
     public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long group)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.CopyRuns() : [];
+            return _state.Groups.TryGetValue(group, out WalGroupIndex? log) ? log.CopyTagRuns() : [];
     }
 
     public ReadOnlyMemory<byte> State(long group)
@@ -124,7 +124,7 @@ internal sealed class SegmentLog : ILogBackend
                 if (bytes > maxBytes && index > first)
                     break;
                 locations.Add(location);
-                location.Segment.Pins++;
+                location.Segment.PinCount++;
             }
         }
 
@@ -136,7 +136,7 @@ internal sealed class SegmentLog : ILogBackend
         finally
         {
             lock (_state.Gate)
-                locations.ForEach(location => location.Segment.Pins--);
+                locations.ForEach(location => location.Segment.PinCount--);
         }
     }
 
@@ -147,11 +147,11 @@ internal sealed class SegmentLog : ILogBackend
             _state.Release(group, throughIndex);
     }
 
-    /// <inheritdoc cref="LogState.Usage"/>
-    public List<LogUsage> Usage()
+    /// <inheritdoc cref="LogState.GetUsageByGroup"/>
+    public List<GroupLogUsage> GetUsageByGroup()
     {
         lock (_state.Gate)
-            return _state.Usage(erasedBefore: _files.FirstReusable);
+            return _state.GetUsageByGroup(erasedBefore: _files.FirstReusableSegment);
     }
 
     /// <summary>Copies all entries of some groups to the end of the log, and frees the segments that no group needs any more.</summary>
@@ -161,40 +161,40 @@ internal sealed class SegmentLog : ILogBackend
         ObjectDisposedException.ThrowIf(_disposed, this);
         _writer.Relocate(groups);
         // A separate write frees the originals. Damage to the log's last write looks like a crash, and would silently lose the only copies.
-        Submit(CreateMarkBatch());
+        Submit(CreateDurabilityMarkBatch());
     }
 
     public void RetryReserveSpace()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         _writer.Preallocator.RequestRetry();
-        Submit(CreateMarkBatch());
+        Submit(CreateDurabilityMarkBatch());
     }
 
-    public IReadOnlyList<string> CopyDamaged() =>
-        [.. Recovery.Damage.Select(damage => damage.File).Distinct().Select(_files.KeepCopy).OfType<string>()];
+    public IReadOnlyList<string> CopyDamagedSegments() =>
+        [.. Recovery.Damage.Select(damage => damage.File).Distinct().Select(_files.CopyDamagedFile).OfType<string>()];
 
-    public IReadOnlyList<string> DeleteDamaged() => _files.DeleteDamaged();
+    public IReadOnlyList<string> DeleteDamagedSegments() => _files.DeleteDamaged();
 
     public void BeginErasure()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         _writer.RequestNewFile();
-        Submit(CreateMarkBatch());
+        Submit(CreateDurabilityMarkBatch());
     }
 
     public bool TryFinishErasure()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         // A release becomes durable with the next write, which also drops the segments that it has freed.
-        Submit(CreateMarkBatch());
-        long first = _files.FirstReusable;
+        Submit(CreateDurabilityMarkBatch());
+        long first = _files.FirstReusableSegment;
         lock (_state.Gate)
         {
             if (_state.FirstRetainedSegment < first)
                 return false;
         }
-        _files.DeleteOutside(first, long.MaxValue);
+        _files.DeleteSegmentsOutside(first, long.MaxValue);
         return true;
     }
 
@@ -206,7 +206,7 @@ internal sealed class SegmentLog : ILogBackend
         _disposed = true;
         try
         {
-            Submit(CreateMarkBatch());
+            Submit(CreateDurabilityMarkBatch());
         }
         catch (StorageException)
         {
@@ -219,7 +219,7 @@ internal sealed class SegmentLog : ILogBackend
     }
 
     // Creates a batch with one empty mark record.
-    private static WalBatch CreateMarkBatch()
+    private static WalBatch CreateDurabilityMarkBatch()
     {
         WalBatch mark = new();
         mark.Add(RecordType.Mark, 0, 0, 0, 0, []);
@@ -237,8 +237,8 @@ internal sealed class SegmentLog : ILogBackend
     {
         WalAppendRequest request = WalAppendRequest.ForCurrentThread(batch);
         _queue.Submit(request);
-        if (request.ValidationError is { } refusal)
-            throw refusal;
+        if (request.ValidationError is { } validationError)
+            throw validationError;
         if (request.Error is { } error)
             throw CloneException(error);
     }

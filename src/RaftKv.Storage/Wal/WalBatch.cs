@@ -10,8 +10,8 @@ public sealed class WalBatch
     private const int RetainedBufferBytesMax = 4 << 20;
 
     private byte[] _buffer = new byte[1024];
-    private byte[] _scratch = [];
-    private int _payloadBytesMax;
+    private byte[] _compressionBuffer = [];
+    private int _largestPayloadBytes;
 
     /// <summary>Whether nothing was added.</summary>
     public bool IsEmpty => Count == 0;
@@ -63,7 +63,7 @@ public sealed class WalBatch
         Count = 0;
         IsDurable = false;
         EncodedBytes = 0;
-        _payloadBytesMax = 0;
+        _largestPayloadBytes = 0;
         if (_buffer.Length > RetainedBufferBytesMax)
             _buffer = new byte[1024];
     }
@@ -76,7 +76,7 @@ public sealed class WalBatch
     /// </summary>
     internal void Compress(IBlockCodec codec, int thresholdBytes)
     {
-        if (_payloadBytesMax < thresholdBytes)
+        if (_largestPayloadBytes < thresholdBytes)
             return;
         int readOffset = 0;
         int writeOffset = 0;
@@ -84,31 +84,31 @@ public sealed class WalBatch
         {
             RecordHeader header = RecordHeader.Read(_buffer.AsSpan(readOffset));
             bool isCandidate = header.Type is RecordType.Entry or RecordType.Repair && (header.Flags & RecordFlags.Compressed) == 0
-                && header.Length >= thresholdBytes;
-            int size = header.Size;
-            isCandidate = isCandidate && !LooksRandom(_buffer.AsSpan(readOffset + RecordHeader.Bytes, header.Length));
-            int compressed = isCandidate
-                ? codec.Compress(_buffer.AsSpan(readOffset + RecordHeader.Bytes, header.Length), Scratch(header.Length))
+                && header.PayloadLength >= thresholdBytes;
+            int size = header.RecordSize;
+            isCandidate = isCandidate && !LooksRandom(_buffer.AsSpan(readOffset + RecordHeader.Bytes, header.PayloadLength));
+            int compressedLength = isCandidate
+                ? codec.Compress(_buffer.AsSpan(readOffset + RecordHeader.Bytes, header.PayloadLength), GetCompressionBuffer(header.PayloadLength))
                 : 0;
-            if (compressed > 0)
-                header = Replace(writeOffset, header, _scratch.AsSpan(0, compressed));
+            if (compressedLength > 0)
+                header = ReplaceWithCompressed(writeOffset, header, _compressionBuffer.AsSpan(0, compressedLength));
             else if (writeOffset < readOffset)
                 _buffer.AsSpan(readOffset, size).CopyTo(_buffer.AsSpan(writeOffset));
             readOffset += size;
-            writeOffset += header.Size;
+            writeOffset += header.RecordSize;
         }
 
         EncodedBytes = writeOffset;
-        _payloadBytesMax = 0;
+        _largestPayloadBytes = 0;
         _buffer.AsSpan(EncodedBytes, RecordHeader.Bytes).Clear();
     }
 
     /// <summary>Adds a group's current bounds and state, for the start of a segment.</summary>
-    internal void AddGroup(WalGroupIndex group) =>
+    internal void AddGroupStartRecord(WalGroupIndex group) =>
         Add(RecordType.GroupStart, group.Group, group.First - 1, group.Last, 0, group.State, group.EntryCounter, group.StateCounter);
 
     internal void Add(
-        RecordType type, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload, uint entries = 0, uint states = 0)
+        RecordType type, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload, uint entryCounter = 0, uint stateCounter = 0)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(group);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(payload.Length, RecordHeader.PayloadBytesMax);
@@ -125,17 +125,17 @@ public sealed class WalBatch
             Index = index,
             Tag = tag,
             Kind = kind,
-            Length = payload.Length,
+            PayloadLength = payload.Length,
             RawLength = payload.Length,
             PayloadChecksum = Crc32C.Compute(stored),
-            Entries = entries,
-            States = states,
+            EntryCounter = entryCounter,
+            StateCounter = stateCounter,
         };
         header.Write(record);
         EncodedBytes += size;
         Count++;
         IsDurable = false;
-        _payloadBytesMax = Math.Max(_payloadBytesMax, payload.Length);
+        _largestPayloadBytes = Math.Max(_largestPayloadBytes, payload.Length);
         _buffer.AsSpan(EncodedBytes, RecordHeader.Bytes).Clear();
     }
 
@@ -143,39 +143,39 @@ public sealed class WalBatch
     private static bool LooksRandom(ReadOnlySpan<byte> payload)
     {
         // Sample in runs. Single bytes would each load a cache line, and so touch nearly the whole payload.
-        const int runs = 16;
-        const int runBytes = 64;
-        const int sampled = runs * runBytes;
-        const int squaresOfRandom = sampled + (sampled * sampled / 256);
-        if (payload.Length < sampled)
+        const int sampleCount = 16;
+        const int bytesPerSample = 64;
+        const int sampledBytes = sampleCount * bytesPerSample;
+        const int expectedSumOfSquares = sampledBytes + (sampledBytes * sampledBytes / 256);
+        if (payload.Length < sampledBytes)
             return false;
         Span<ushort> counts = stackalloc ushort[256];
         counts.Clear();
-        int step = payload.Length / runs;
-        for (int run = 0; run < runs; run++)
+        int step = payload.Length / sampleCount;
+        for (int sample = 0; sample < sampleCount; sample++)
         {
-            foreach (byte value in payload.Slice(run * step, runBytes))
+            foreach (byte value in payload.Slice(sample * step, bytesPerSample))
                 counts[value]++;
         }
 
-        int squares = 0;
+        int sumOfSquares = 0;
         foreach (ushort count in counts)
-            squares += count * count;
-        return squares < squaresOfRandom * 5 / 4;
+            sumOfSquares += count * count;
+        return sumOfSquares < expectedSumOfSquares * 5 / 4;
     }
 
-    private Span<byte> Scratch(int length)
+    private Span<byte> GetCompressionBuffer(int length)
     {
         int compressedBytesMax = length - (length / 8);
-        if (_scratch.Length < compressedBytesMax)
-            _scratch = new byte[compressedBytesMax];
-        return _scratch.AsSpan(0, compressedBytesMax);
+        if (_compressionBuffer.Length < compressedBytesMax)
+            _compressionBuffer = new byte[compressedBytesMax];
+        return _compressionBuffer.AsSpan(0, compressedBytesMax);
     }
 
-    private RecordHeader Replace(int offset, RecordHeader header, ReadOnlySpan<byte> compressed)
+    private RecordHeader ReplaceWithCompressed(int offset, RecordHeader header, ReadOnlySpan<byte> compressed)
     {
-        header = header with { Length = compressed.Length, Flags = header.Flags | RecordFlags.Compressed };
-        Span<byte> stored = _buffer.AsSpan(offset + RecordHeader.Bytes, header.Size - RecordHeader.Bytes);
+        header = header with { PayloadLength = compressed.Length, Flags = header.Flags | RecordFlags.Compressed };
+        Span<byte> stored = _buffer.AsSpan(offset + RecordHeader.Bytes, header.RecordSize - RecordHeader.Bytes);
         compressed.CopyTo(stored);
         stored[compressed.Length..].Clear();
         header = header with { PayloadChecksum = Crc32C.Compute(stored) };

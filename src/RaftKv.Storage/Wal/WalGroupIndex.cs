@@ -4,7 +4,7 @@ namespace RaftKv.Storage.Wal;
 internal readonly record struct EntryLocation(Segment Segment, long Offset, int Length)
 {
     /// <summary>The length that marks an entry lost to damage. The offset is then where the loss was detected.</summary>
-    public const int Hole = -1;
+    public const int LostEntryLength = -1;
 }
 
 /// <summary>
@@ -14,7 +14,7 @@ internal readonly record struct EntryLocation(Segment Segment, long Offset, int 
 internal sealed class WalGroupIndex(long group)
 {
     private readonly List<Extent> _extents = [];
-    private readonly List<(long FirstIndex, long Tag)> _runs = [];
+    private readonly List<(long FirstIndex, long Tag)> _tagRuns = [];
 
     public long Group => group;
 
@@ -32,7 +32,7 @@ internal sealed class WalGroupIndex(long group)
     public bool HasUnwrittenRelease { get; set; }
 
     /// <summary>Whether the group exists only because of a release that has not been written yet.</summary>
-    public bool ExistsOnlyByRelease => HasUnwrittenRelease && EntryCounter == 0 && StateCounter == 0;
+    public bool HasOnlyUnwrittenRelease => HasUnwrittenRelease && EntryCounter == 0 && StateCounter == 0;
 
     /// <summary>The oldest segment that recovery needs in order to find this group's entries, or the maximum value if the group has none.</summary>
     public long OldestSegment
@@ -60,7 +60,7 @@ internal sealed class WalGroupIndex(long group)
     }
 
     /// <summary>Switches to durable copies of all entries. Entries that were released while they were copied stay released.</summary>
-    public void MoveTo(WalGroupIndex copy)
+    public void AdoptLocationsFrom(WalGroupIndex copy)
     {
         EntryCounter += (uint)(copy.Last - copy.First + 1);
         copy.ReleaseThrough(First - 1);
@@ -73,7 +73,7 @@ internal sealed class WalGroupIndex(long group)
     public void Reset(long last)
     {
         _extents.Clear();
-        _runs.Clear();
+        _tagRuns.Clear();
         First = last + 1;
         Last = last;
     }
@@ -86,8 +86,8 @@ internal sealed class WalGroupIndex(long group)
     /// <param name="index">The entry's index.</param>
     /// <param name="offset">The offset at which the loss was detected.</param>
     /// <param name="oldestNeededSegment">The oldest segment that recovery needs in order to detect the loss again.</param>
-    public void AddHole(Segment segment, long index, long offset, long oldestNeededSegment) =>
-        Add(segment, index, WriteAheadLog.UnknownTag, offset, EntryLocation.Hole, oldestNeededSegment);
+    public void AddLostEntry(Segment segment, long index, long offset, long oldestNeededSegment) =>
+        Add(segment, index, WriteAheadLog.UnknownTag, offset, EntryLocation.LostEntryLength, oldestNeededSegment);
 
     private void Add(Segment segment, long index, long tag, long offset, int length, long oldestNeededSegment)
     {
@@ -99,8 +99,8 @@ internal sealed class WalGroupIndex(long group)
         if (_extents.Count == 0 || _extents[^1].Segment != segment || _extents[^1].OldestNeededSegment != oldestNeededSegment)
             _extents.Add(new Extent(segment, index, oldestNeededSegment));
         _extents[^1].Append(offset, length);
-        if (_runs.Count == 0 || _runs[^1].Tag != tag)
-            _runs.Add((index, tag));
+        if (_tagRuns.Count == 0 || _tagRuns[^1].Tag != tag)
+            _tagRuns.Add((index, tag));
         Last = index;
     }
 
@@ -134,10 +134,10 @@ internal sealed class WalGroupIndex(long group)
         while (_extents[0].LastIndex < First)
             _extents.RemoveAt(0);
         _extents[0].DropBefore(First);
-        int firstKeptRun = _runs.Count - 1;
-        while (_runs[firstKeptRun].FirstIndex > First)
+        int firstKeptRun = _tagRuns.Count - 1;
+        while (_tagRuns[firstKeptRun].FirstIndex > First)
             firstKeptRun--;
-        _runs.RemoveRange(0, firstKeptRun);
+        _tagRuns.RemoveRange(0, firstKeptRun);
     }
 
     public EntryLocation Locate(long index)
@@ -159,22 +159,22 @@ internal sealed class WalGroupIndex(long group)
     public long TagAt(long index)
     {
         int low = 0;
-        int high = _runs.Count - 1;
+        int high = _tagRuns.Count - 1;
         while (low < high)
         {
             int middle = (low + high + 1) / 2;
-            if (_runs[middle].FirstIndex <= index)
+            if (_tagRuns[middle].FirstIndex <= index)
                 low = middle;
             else
                 high = middle - 1;
         }
 
-        return _runs[low].Tag;
+        return _tagRuns[low].Tag;
     }
 
-    public (long FirstIndex, long Tag)[] CopyRuns()
+    public (long FirstIndex, long Tag)[] CopyTagRuns()
     {
-        (long FirstIndex, long Tag)[] runs = [.. _runs];
+        (long FirstIndex, long Tag)[] runs = [.. _tagRuns];
         if (runs.Length > 0)
             runs[0].FirstIndex = First;
         return runs;
@@ -182,21 +182,21 @@ internal sealed class WalGroupIndex(long group)
 
     private void ReplaceTag(long index, long tag)
     {
-        int position = _runs.FindLastIndex(run => run.FirstIndex <= index);
-        long oldTag = _runs[position].Tag;
+        int position = _tagRuns.FindLastIndex(run => run.FirstIndex <= index);
+        long oldTag = _tagRuns[position].Tag;
         if (oldTag == tag)
             return;
-        bool endsRun = index == Last || (position + 1 < _runs.Count && _runs[position + 1].FirstIndex == index + 1);
+        bool endsRun = index == Last || (position + 1 < _tagRuns.Count && _tagRuns[position + 1].FirstIndex == index + 1);
         if (!endsRun)
-            _runs.Insert(position + 1, (index + 1, oldTag));
-        if (Math.Max(_runs[position].FirstIndex, First) == index)
-            _runs[position] = (index, tag);
+            _tagRuns.Insert(position + 1, (index + 1, oldTag));
+        if (Math.Max(_tagRuns[position].FirstIndex, First) == index)
+            _tagRuns[position] = (index, tag);
         else
-            _runs.Insert(++position, (index, tag));
-        if (position + 1 < _runs.Count && _runs[position + 1].Tag == tag)
-            _runs.RemoveAt(position + 1);
-        if (position > 0 && _runs[position - 1].Tag == tag)
-            _runs.RemoveAt(position);
+            _tagRuns.Insert(++position, (index, tag));
+        if (position + 1 < _tagRuns.Count && _tagRuns[position + 1].Tag == tag)
+            _tagRuns.RemoveAt(position + 1);
+        if (position > 0 && _tagRuns[position - 1].Tag == tag)
+            _tagRuns.RemoveAt(position);
     }
 
     private void TruncateFrom(long index)
@@ -205,8 +205,8 @@ internal sealed class WalGroupIndex(long group)
             _extents.RemoveAt(_extents.Count - 1);
         if (_extents.Count > 0)
             _extents[^1].TruncateFrom(index);
-        while (_runs.Count > 0 && _runs[^1].FirstIndex >= index)
-            _runs.RemoveAt(_runs.Count - 1);
+        while (_tagRuns.Count > 0 && _tagRuns[^1].FirstIndex >= index)
+            _tagRuns.RemoveAt(_tagRuns.Count - 1);
         Last = index - 1;
     }
 
@@ -272,7 +272,7 @@ internal sealed class WalGroupIndex(long group)
         public void DropBefore(long index)
         {
             int firstBlock = _start >> BlockShift;
-            Subtract(FirstIndex, index - 1);
+            SubtractEntryBytes(FirstIndex, index - 1);
             _start = Math.Max(_start, (int)(index - firstIndex));
             for (int block = firstBlock; block < _start >> BlockShift; block++)
                 _blocks[block] = [];
@@ -280,13 +280,13 @@ internal sealed class WalGroupIndex(long group)
 
         public void TruncateFrom(long index)
         {
-            Subtract(index, LastIndex);
+            SubtractEntryBytes(index, LastIndex);
             _end = Math.Min(_end, (int)(index - firstIndex));
         }
 
         private static int SizeOf(int length) => RecordHeader.SizeOf(Math.Max(length, 0));
 
-        private void Subtract(long first, long last)
+        private void SubtractEntryBytes(long first, long last)
         {
             for (long index = first; index <= last; index++)
                 Bytes -= SizeOf(Locate(index).Length);

@@ -13,22 +13,22 @@ public static class WalInspector
     public static WalVerification Verify(IStorageDirectory directory, Action<WalProgress>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(directory);
-        using LogExaminer examiner = new(directory, readsAhead: false);
-        if (examiner.IsNew)
+        using LogRecoveryReader reader = new(directory, readsAhead: false);
+        if (reader.IsNew)
             return new WalVerification([], [], null, []);
-        examiner.Read(progress);
+        reader.Read(progress);
         List<WalSegmentInfo> segments = [];
-        for (int i = 0; i < examiner.Segments.Count; i++)
+        for (int i = 0; i < reader.Segments.Count; i++)
         {
-            SegmentHeader header = examiner.Segments[i].Header;
-            SegmentScan scan = examiner.Scans[i];
+            SegmentHeader header = reader.Segments[i].Header;
+            SegmentScanResult scan = reader.Scans[i];
             segments.Add(new WalSegmentInfo(
-                examiner.Segments[i].Name, header.Sequence, header.FileBytes, scan.End, scan.Records.Count, scan.IsSealed));
+                reader.Segments[i].Name, header.Sequence, header.FileBytes, scan.EndOffset, scan.Records.Count, scan.IsSealed));
         }
 
         WalGroupInfo[] groups =
-            [.. examiner.Groups.Values.Select(group => new WalGroupInfo(group.Group, group.First, group.Last, group.State.Length))];
-        return new WalVerification(segments, groups, examiner.TornTail, examiner.Damage);
+            [.. reader.Groups.Values.Select(group => new WalGroupInfo(group.Group, group.First, group.Last, group.State.Length))];
+        return new WalVerification(segments, groups, reader.TornTail, reader.Damage);
     }
 
     /// <summary>Lists the intact records of one segment, in order.</summary>
@@ -40,10 +40,10 @@ public static class WalInspector
         ArgumentNullException.ThrowIfNull(directory);
         if (!SegmentHeader.TryParseFileName(file, out long sequence))
             throw new ArgumentException($"'{file}' is not the name of a segment.", nameof(file));
-        SegmentCandidate candidate = SegmentCandidate.Open(directory, file, sequence);
+        CandidateSegmentFile candidate = CandidateSegmentFile.Open(directory, file, sequence);
         using IStorageFile opened = candidate.File;
-        if (candidate.Damage is { } flaw)
-            throw new StorageCorruptException(flaw.File, flaw.Offset, flaw.What);
+        if (candidate.Damage is { } damage)
+            throw new StorageCorruptException(damage.File, damage.Offset, damage.What);
         return [.. candidate.ReadRecords().Records.Select(Describe)];
     }
 
@@ -51,6 +51,6 @@ public static class WalInspector
     {
         RecordHeader header = record.Header;
         return new WalRecordInfo(
-            record.Offset, header.Type.ToString(), header.Group, header.Index, header.Tag, header.Kind, header.Length, header.RawLength);
+            record.Offset, header.Type.ToString(), header.Group, header.Index, header.Tag, header.Kind, header.PayloadLength, header.RawLength);
     }
 }

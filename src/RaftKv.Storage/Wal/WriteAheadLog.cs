@@ -45,7 +45,7 @@ public sealed class WriteAheadLog : IDisposable
     public bool CanRepair => _backend is SegmentLog;
 
     /// <summary>The built-in log, whose groups share files. Null for an <see cref="ILogStore"/>, which frees each group's space separately.</summary>
-    internal SegmentLog? Segments => _backend as SegmentLog;
+    internal SegmentLog? BuiltInLog => _backend as SegmentLog;
 
     /// <summary>Opens the log in a directory, or creates it. An incomplete write from a crash is truncated.</summary>
     /// <param name="directory">The directory for the segment files. It must outlive the log. Other files in it are ignored.</param>
@@ -68,7 +68,7 @@ public sealed class WriteAheadLog : IDisposable
     public static WriteAheadLog? OpenExisting(ILogStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return StoredLog.OpenExisting(store, markDirectory: null) is { } log ? new WriteAheadLog(log) : null;
+        return LogStoreBackend.OpenExisting(store, markDirectory: null) is { } log ? new WriteAheadLog(log) : null;
     }
 
     /// <summary>Opens the log in a store, and also detects whether the store has lost its last flushes.</summary>
@@ -79,7 +79,7 @@ public sealed class WriteAheadLog : IDisposable
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(markDirectory);
-        return StoredLog.OpenExisting(store, markDirectory) is { } log ? new WriteAheadLog(log) : null;
+        return LogStoreBackend.OpenExisting(store, markDirectory) is { } log ? new WriteAheadLog(log) : null;
     }
 
     /// <summary>Durably creates an empty log in a custom store.</summary>
@@ -89,7 +89,7 @@ public sealed class WriteAheadLog : IDisposable
     public static void Create(ILogStore store, long identity)
     {
         ArgumentNullException.ThrowIfNull(store);
-        StoredLog.Create(store, identity, source: null);
+        LogStoreBackend.Create(store, identity, source: null);
     }
 
     /// <summary>
@@ -100,7 +100,7 @@ public sealed class WriteAheadLog : IDisposable
     public void CopyTo(ILogStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        StoredLog.Create(store, Identity, _backend);
+        LogStoreBackend.Create(store, Identity, _backend);
     }
 
     /// <summary>Appends a batch, and returns when it is durable. An empty batch returns immediately.</summary>
@@ -179,10 +179,10 @@ public sealed class WriteAheadLog : IDisposable
     /// </summary>
     /// <returns>The copies' names.</returns>
     /// <exception cref="StorageException">A segment could not be copied; the log is as before.</exception>
-    public IReadOnlyList<string> CopyDamaged() => _backend.CopyDamaged();
+    public IReadOnlyList<string> CopyDamaged() => _backend.CopyDamagedSegments();
 
     /// <summary>Durably deletes the damaged segments that were copied or set aside, and returns their paths.</summary>
-    internal IReadOnlyList<string> DeleteDamaged() => _backend.DeleteDamaged();
+    internal IReadOnlyList<string> DeleteDamaged() => _backend.DeleteDamagedSegments();
 
     /// <summary>Whether <see cref="TryFinishErasure"/> removes any bytes. A custom store must be an <see cref="IErasableLogStore"/>.</summary>
     internal bool CanErase => _backend.CanErase;

@@ -9,94 +9,97 @@ namespace RaftKv.Testing.Backups;
 /// cannot include, such as a rollback of its only directory to an older copy. Restore drills, wrong clocks, compactions and damage to the target are
 /// mixed in.
 /// </summary>
-internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRandom random, bool areObjectsIntact) : IDisposable
+internal sealed class DisasterRecoveryScenario(BackupEnvironment original, SplittableRandom random, bool areObjectsIntact) : IDisposable
 {
-    private const int Steps = 5;
-    private const int RepairSavesMax = 4;
-    private const int PruningSavesMax = 60;
+    private const int StepCount = 5;
+    private const int BackupsUntilRepairMax = 4;
+    private const int BackupsUntilPruningMax = 60;
 
-    private static readonly string Name = new KeyValueStoreOptions().ClusterId;
+    private static readonly string ClusterId = new KeyValueStoreOptions().ClusterId;
 
-    private RestoredCluster? _live;
-    private bool _hasOtherHistory = lostSite.Target.Written.Exists(file => file.Ledger != lostSite.Ledger || file.Name is null);
+    private RestoredCluster? _restored;
+    private bool _hasOtherHistory = original.Target.AllWrittenFiles.Exists(file => file.Ledger != original.Ledger || file.Name is null);
 
-    private RestoredCluster Live => _live!;
+    private RestoredCluster Restored => _restored!;
 
-    private RestoreCheck Check => new(_live?.Site ?? lostSite, random);
+    private RestoreChecker Checker => new(_restored?.Environment ?? original, random);
 
     /// <summary>Restores a cluster's backups under another name, and lets the copy write and save to the same target.</summary>
-    public static void Drill(BackupSite production, SplittableRandom random)
+    public static void RunRestoreDrill(BackupEnvironment production, SplittableRandom random)
     {
-        RestoreCheck check = new(production, random);
-        if (production.Target is not { HasCorruptState: false, IsDamaged: false, Fault: null } || check.OwnHistoryOptions is not { } ownOptions)
+        RestoreChecker checker = new(production, random);
+        if (production.Target is not { HasCorruptState: false, IsDamaged: false, Fault: null } || checker.OwnHistoryOptions is not { } ownOptions)
             return;
-        if (check.Examine().Ranges.LastOrDefault(range => range.History == ownOptions.History) is not { } range)
+        if (checker.BuildReport().Ranges.LastOrDefault(range => range.History == ownOptions.History) is not { } range)
             return;
-        RestorePoint point = check.Find(ownOptions with { Revision = range.LastRevision });
-        using (RestoredCluster drill = RestoredCluster.FromPoint("drill", point, production, random))
+        RestorePoint point = checker.FindRestorePoint(ownOptions with { Revision = range.LastRevision });
+        using (RestoredCluster drill = RestoredCluster.FromRestorePoint("drill", point, production, random))
         {
-            drill.Await(drill.Store.PutAsync("drill", "").AsTask());
+            drill.RunUntilComplete(drill.Store.PutAsync("drill", "").AsTask());
             drill.WaitForBackup();
         }
-        check.CheckNewest(mayBeAmbiguous: true);
+        checker.CheckNewest(mayBeAmbiguous: true);
     }
 
     public void Run()
     {
-        if (lostSite.Target.HasCorruptState || Check.OwnHistoryOptions is not { } ownOptions)
+        if (original.Target.HasCorruptState || Checker.OwnHistoryOptions is not { } ownOptions)
             return;
         Restore(ownOptions);
-        for (int step = 0; step < Steps; step++)
+        for (int step = 0; step < StepCount; step++)
         {
             RunStep(random.Next(7));
-            Live.WaitForBackup();
-            Check.CheckNewest(_hasOtherHistory);
+            Restored.WaitForBackup();
+            Checker.CheckNewest(_hasOtherHistory);
         }
         if (random.Chance(0.1))
             LockOneFile();
-        Check.CheckAll(samples: 2);
-        Check.CheckWindow(fraction: 0.5);
-        if (!Live.HasGeneratedId && Live.Store.History.Policy.ReadLimit() == 0)
+        Checker.CheckAll(samples: 2);
+        Checker.CheckRetentionWindow(fraction: 0.5);
+        if (!Restored.HasGeneratedId && Restored.Store.HistoryMonitor.Policy.ReadLimit() == 0)
         {
             throw new SimulationException(
                 "Restore: the restored cluster has no history size limit, although a cluster that uses Peers must have one.");
         }
     }
 
-    public void Dispose() => _live?.Dispose();
+    public void Dispose() => _restored?.Dispose();
 
     private void Restore(RestoreOptions options)
     {
-        RestoreCheck check = Check;
-        RestorePoint point = check.Find(options);
+        RestoreChecker checker = Checker;
+        RestorePoint point = checker.FindRestorePoint(options);
         if (!_hasOtherHistory && random.Chance(0.3))
-            LoseBeforeFirstFullBackup(point);
+            LoseClusterBeforeFirstFullBackup(point);
         if (random.Chance(0.7) || point.Revision == 1)
         {
-            _live = RestoredCluster.FromPoint(Name, point, lostSite, random);
+            _restored = RestoredCluster.FromRestorePoint(ClusterId, point, original, random);
         }
         else
         {
-            _live = new RestoredCluster(Name, new Dictionary<string, byte[]>(), new StateLedger(null), lostSite, random) { HasGeneratedId = true };
-            Live.RestoreBySetting(options, random);
+            _restored = new RestoredCluster(ClusterId, new Dictionary<string, byte[]>(), new ExpectedStateLedger(null), original, random)
+            {
+                HasGeneratedId = true,
+            };
+            Restored.RestoreAtBootstrap(options, random);
         }
-        check.Compare(point, Live.Machine.Store);
+        checker.Compare(point, Restored.Machine.Store);
         if (areObjectsIntact)
-            Live.Await(Live.CommandCounter.ExecuteAsync(CommandCounter.Increment).AsTask());
-        Live.WaitForBackup();
+            Restored.RunUntilComplete(Restored.CommandCounter.ExecuteAsync(CommandCounter.Increment).AsTask());
+        Restored.WaitForBackup();
     }
 
     // Loses a restored cluster after it has saved changes, but before its first full backup. A restore must then still choose the original history.
-    private void LoseBeforeFirstFullBackup(RestorePoint point)
+    private void LoseClusterBeforeFirstFullBackup(RestorePoint point)
     {
-        lostSite.Target.Fault = "interrupts";
-        using (RestoredCluster shortLived = RestoredCluster.FromPoint(Name, point, lostSite, random))
+        original.Target.Fault = "interrupts";
+        using (RestoredCluster shortLived = RestoredCluster.FromRestorePoint(ClusterId, point, original, random))
         {
             KeyValueStore store = shortLived.Store;
-            shortLived.Site.Cluster.RunUntil(() => store.BackupStatus!.Failure is not null);
+            shortLived.Environment.Cluster.RunUntil(() => store.BackupStatus!.Failure is not null);
         }
-        lostSite.Target.Fault = null;
-        BackupName found = Check.Find(new RestoreOptions { Target = lostSite.Target }).File;
+        original.Target.Fault = null;
+        BackupFileName found = Checker.FindRestorePoint(new RestoreOptions { Target = original.Target }).File;
         if (found != point.File)
         {
             throw new SimulationException(
@@ -107,19 +110,19 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
     // The target refuses to delete one file. All older files must still be deleted, and only the deletion may be reported as failing.
     private void LockOneFile()
     {
-        BackupName newest = Check.Find(Check.OwnHistoryOptions!).File;
-        SimulatedBackupFile locked = lostSite.Target.Files[newest];
-        SimulatedBackupFile[] others = [.. lostSite.Target.Files.Values.Where(file => file != locked && file.Name?.History == newest.History)];
+        BackupFileName newest = Checker.FindRestorePoint(Checker.OwnHistoryOptions!).File;
+        SimulatedBackupFile locked = original.Target.Files[newest];
+        SimulatedBackupFile[] others = [.. original.Target.Files.Values.Where(file => file != locked && file.Name?.History == newest.History)];
         locked.IsLocked = true;
-        for (int saves = 0; Live.Store.BackupStatus!.PruningFailure is null || others.Any(lostSite.Target.Files.ContainsValue); saves++)
+        for (int saves = 0; Restored.Store.BackupStatus!.PruningFailure is null || others.Any(original.Target.Files.ContainsValue); saves++)
         {
-            if (saves == PruningSavesMax)
+            if (saves == BackupsUntilPruningMax)
             {
                 throw new SimulationException($"Restore: backup file {newest} cannot be deleted, and pruning either did not report that failure or "
                     + "did not delete the other outdated files.");
             }
             Put();
-            Live.WaitForBackup();
+            Restored.WaitForBackup();
         }
     }
 
@@ -132,17 +135,18 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
                 RollBackDirectory();
                 break;
             case 1:
-                Live.Site.ClockErrors[Live.Node.Id] = TimeSpan.FromHours(random.Chance(0.5) ? 2 : 60 * 24) * (random.Chance(0.7) ? 1 : -1);
-                Live.WaitForBackup();
-                Live.Site.ClockErrors.Clear();
+                Restored.Environment.ClockOffsets[Restored.Node.Id] =
+                    TimeSpan.FromHours(random.Chance(0.5) ? 2 : 60 * 24) * (random.Chance(0.7) ? 1 : -1);
+                Restored.WaitForBackup();
+                Restored.Environment.ClockOffsets.Clear();
                 Write();
                 break;
             case 2:
-                Live.Await(Live.Store.CompactAsync(Put()).AsTask());
+                Restored.RunUntilComplete(Restored.Store.CompactAsync(Put()).AsTask());
                 break;
             case 3:
-                Live.WaitForBackup();
-                Drill(Live.Site, random);
+                Restored.WaitForBackup();
+                RunRestoreDrill(Restored.Environment, random);
                 _hasOtherHistory = true;
                 break;
             case 4:
@@ -152,15 +156,15 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
                 StopCleanly();
                 break;
             default:
-                Live.Restart();
+                Restored.Restart();
                 break;
         }
     }
 
     private long Put()
     {
-        Task<PutResult> put = Live.Store.PutAsync($"k{random.Next(3)}", $"{random.NextUInt64():x}").AsTask();
-        Live.Await(put);
+        Task<PutResult> put = Restored.Store.PutAsync($"k{random.Next(3)}", $"{random.NextUInt64():x}").AsTask();
+        Restored.RunUntilComplete(put);
         return put.Result.Revision;
     }
 
@@ -168,9 +172,9 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
     {
         for (int writes = 1 + random.Next(4); writes > 0; writes--)
         {
-            string action = BackupActions.PickRandom(random);
+            string action = BackupWorkloadActions.PickRandom(random);
             if (areObjectsIntact || action is not ("command" or "snapshot"))
-                Live.Await(BackupActions.RunAsync(action, Live.Store, () => Live.CommandCounter, random));
+                Restored.RunUntilComplete(BackupWorkloadActions.RunAsync(action, Restored.Store, () => Restored.CommandCounter, random));
             if (random.Chance(0.7))
                 Put();
         }
@@ -178,14 +182,14 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
 
     private void RollBackDirectory()
     {
-        (IReadOnlyDictionary<string, byte[]> files, StateLedger ledger) = Live.Copy();
+        (IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger) = Restored.CopyDirectory();
         for (int saves = 1 + random.Next(2); saves > 0; saves--)
         {
             Write();
-            Live.WaitForBackup();
+            Restored.WaitForBackup();
         }
-        Live.Dispose();
-        _live = new RestoredCluster(Name, files, ledger, Live.Site, random) { HasGeneratedId = Live.HasGeneratedId };
+        Restored.Dispose();
+        _restored = new RestoredCluster(ClusterId, files, ledger, Restored.Environment, random) { HasGeneratedId = Restored.HasGeneratedId };
         for (int writes = random.Next(3); writes > 0; writes--)
             Write();
     }
@@ -193,18 +197,18 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
     private void StopCleanly()
     {
         long revision = Put();
-        Live.Await(Live.Store.Backups!.SaveLastAsync(TimeSpan.FromSeconds(5)));
-        if (Check.Find(Check.OwnHistoryOptions!).Revision < revision)
+        Restored.RunUntilComplete(Restored.Store.Backups!.SaveFinalBackupAsync(TimeSpan.FromSeconds(5)));
+        if (Checker.FindRestorePoint(Checker.OwnHistoryOptions!).Revision < revision)
             throw new SimulationException($"Restore: a graceful shutdown did not back up the last revision, {revision}.");
-        Live.Restart();
+        Restored.Restart();
     }
 
     // Removes, archives or truncates a file that the newest state needs. The leader must notice that, and take a full backup.
     private void DamageNewestFile()
     {
-        Live.WaitForBackup();
-        SimulatedBackupTarget target = lostSite.Target;
-        string name = Check.Find(Check.OwnHistoryOptions!).File;
+        Restored.WaitForBackup();
+        SimulatedBackupTarget target = original.Target;
+        string name = Checker.FindRestorePoint(Checker.OwnHistoryOptions!).File;
         target.IsDamaged = true;
         if (random.Chance(0.3))
             target.Archive(target.Files[name]);
@@ -212,16 +216,16 @@ internal sealed class DisasterRecoveryScenario(BackupSite lostSite, SplittableRa
             target.Files.Remove(name);
         else
             target.Files[name].Bytes = target.Files[name].Bytes[..^9];
-        int written = target.Written.Count;
-        for (int round = 0; !target.Written.Skip(written).Any(static file => file.Name is { Parent: 0, IsFull: false }); round++)
+        int written = target.AllWrittenFiles.Count;
+        for (int round = 0; !target.AllWrittenFiles.Skip(written).Any(static file => file.Name is { ParentId: 0, IsFull: false }); round++)
         {
             // A scheduled full backup may come first, which also repairs the damage.
-            if (target.Written.Skip(written).Any(static file => file.Name is { IsFull: true }))
+            if (target.AllWrittenFiles.Skip(written).Any(static file => file.Name is { IsFull: true }))
                 return;
-            if (round == RepairSavesMax)
+            if (round == BackupsUntilRepairMax)
                 throw new SimulationException($"Restore: the damage injected into backup file {name} was not detected.");
             Put();
-            Live.WaitForBackup();
+            Restored.WaitForBackup();
         }
     }
 }

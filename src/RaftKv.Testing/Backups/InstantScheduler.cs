@@ -12,7 +12,7 @@ internal sealed class InstantScheduler(DateTimeOffset now, SplittableRandom rand
 
     public override long GetTimestamp() => _micros;
 
-    protected override void After(TimeSpan delay, Action work)
+    protected override void ScheduleAfter(TimeSpan delay, Action work)
     {
         _micros += (long)delay.TotalMicroseconds;
         work();

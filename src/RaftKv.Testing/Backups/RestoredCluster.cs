@@ -21,10 +21,10 @@ internal sealed class RestoredCluster : IDisposable
     /// <param name="name">The cluster ID.</param>
     /// <param name="files">The initial files of the member's directory.</param>
     /// <param name="ledger">The cluster's history so far.</param>
-    /// <param name="previousSite">The previous cluster, which provides the target and the time.</param>
+    /// <param name="previous">The previous cluster, which provides the target and the time.</param>
     /// <param name="random">The source of randomness for the run.</param>
     public RestoredCluster(
-        string name, IReadOnlyDictionary<string, byte[]> files, StateLedger ledger, BackupSite previousSite, SplittableRandom random)
+        string name, IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger, BackupEnvironment previous, SplittableRandom random)
     {
         _name = name;
         SimulatedCluster cluster = new(new SimulatedClusterOptions
@@ -32,17 +32,18 @@ internal sealed class RestoredCluster : IDisposable
             Seed = random.NextUInt64(),
             Members = 1,
             Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
-            OpenMachine = (_, directory) => _machine = new KeyValueStateMachine(directory, StateLedger.StoreOptions, wakesWatchesInline: true),
+            OpenMachine = (_, directory) =>
+                _machine = new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         })
         {
-            TraceLine = previousSite.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
+            TraceLine = previous.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
         };
-        Site = new BackupSite(cluster, previousSite.Target, ledger, previousSite.Now.AddMilliseconds(10));
-        Node.Restore(files);
+        Environment = new BackupEnvironment(cluster, previous.Target, ledger, previous.Now.AddMilliseconds(10));
+        Node.RestoreDisk(files);
         Restart();
     }
 
-    public BackupSite Site { get; }
+    public BackupEnvironment Environment { get; }
 
     /// <summary>
     /// Whether a real member would have a generated ID. A simulated member always has ID 1, which the store treats as a member from before the Peers
@@ -53,14 +54,14 @@ internal sealed class RestoredCluster : IDisposable
     public KeyValueStateMachine Machine => _machine!;
 
     /// <summary>The store, which begins to save backups when it is first used.</summary>
-    public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, Options(Site.Target.Keys.ForNextProcess()));
+    public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, CreateOptions(Environment.Target.Keys.ForNextProcess()));
 
     public ReplicatedObject<CommandCounter> CommandCounter => _counter ??= Backups.CommandCounter.Open(Store);
 
-    public SimulatedNode Node => Site.Cluster.Nodes[0];
+    public SimulatedNode Node => Environment.Cluster.Nodes[0];
 
     /// <summary>Restores as <see cref="RestorePoint.Restore"/> does.</summary>
-    public static RestoredCluster FromPoint(string name, RestorePoint point, BackupSite previousSite, SplittableRandom random)
+    public static RestoredCluster FromRestorePoint(string name, RestorePoint point, BackupEnvironment previous, SplittableRandom random)
     {
         SimulatedDisk disk = new(random.Fork("disk"));
         using (MvccStore store = point.Build(disk.Root.OpenDirectory("store"), new KeyValueStoreOptions(), StoreRecovery.RevisionBump, null))
@@ -70,43 +71,44 @@ internal sealed class RestoredCluster : IDisposable
                 batch.Commit(default);
             store.Checkpoint();
         }
-        return new RestoredCluster(name, FilesOf(disk), new StateLedger(disk.ReadFile(StoreFile)), previousSite, random);
+        return new RestoredCluster(name, FilesOf(disk), new ExpectedStateLedger(disk.ReadFile(StoreFile)), previous, random);
     }
 
     /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power failure in the middle.</summary>
-    public void RestoreBySetting(RestoreOptions restore, SplittableRandom random)
+    public void RestoreAtBootstrap(RestoreOptions restore, SplittableRandom random)
     {
         Task Begin() => new BootstrapRestore(Node.Requests!, Machine, new KeyValueStoreOptions
         {
-            Restore = restore, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Site.Clock(Node),
-            BackupEncryptionKey = Site.Target.Keys.ForRestore.Current, PreviousBackupEncryptionKey = Site.Target.Keys.ForRestore.Previous,
+            Restore = restore, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Environment.CreateClock(Node),
+            BackupEncryptionKey = Environment.Target.Keys.ForRestore.Current,
+            PreviousBackupEncryptionKey = Environment.Target.Keys.ForRestore.Previous,
         }, default).CompleteAsync();
 
         Task first = Begin();
-        Site.Cluster.RunUntil(() => first.IsCompleted || Machine.Store.Revision > 1);
-        Site.Cluster.Run(random.Next(5000));
+        Environment.Cluster.RunUntil(() => first.IsCompleted || Machine.Store.Revision > 1);
+        Environment.Cluster.Run(random.Next(5000));
         Restart();
         // Overload the node, so that pieces are rejected or time out while later ones are in flight.
-        Node.OverloadedUntilMicros = Site.Cluster.NowMicros + random.Next(300_000);
-        Await(Begin());
+        Node.OverloadedUntilMicros = Environment.Cluster.NowMicros + random.Next(300_000);
+        RunUntilComplete(Begin());
         Node.OverloadedUntilMicros = 0;
     }
 
     /// <summary>Copies the directory, as a snapshot of its volume does.</summary>
-    public (IReadOnlyDictionary<string, byte[]> Files, StateLedger Ledger) Copy() => (FilesOf(Node.Disk), Site.Ledger.Copy());
+    public (IReadOnlyDictionary<string, byte[]> Files, ExpectedStateLedger Ledger) CopyDirectory() => (FilesOf(Node.Disk), Environment.Ledger.Copy());
 
     /// <summary>Cuts the power and starts the member again.</summary>
     public void Restart()
     {
         Dispose();
         Node.Start();
-        Site.Cluster.RunUntil(() => Node.Requests!.Status is { Raft: { Role: Role.Leader, Configuration.Identity: not 0 } raft } status
+        Environment.Cluster.RunUntil(() => Node.Requests!.Status is { Raft: { Role: Role.Leader, Configuration.Identity: not 0 } raft } status
             && status.ActiveFormat == Node.ProcessFormats.Max && raft.Applied == raft.Last.Index);
     }
 
-    public void Await(Task task)
+    public void RunUntilComplete(Task task)
     {
-        Site.Cluster.RunUntil(() => task.IsCompleted);
+        Environment.Cluster.RunUntil(() => task.IsCompleted);
         task.GetAwaiter().GetResult();
     }
 
@@ -117,16 +119,18 @@ internal sealed class RestoredCluster : IDisposable
         long index = Machine.Applied.Index.Value;
         int rounds = 0;
         // Wait for two rounds, because the first may have begun before the last write.
-        Site.Cluster.RunUntil(() =>
+        Environment.Cluster.RunUntil(() =>
         {
             if (Machine.Applied.Index.Value == index)
                 return false;
             using MvccReadTransaction view = Machine.Store.BeginRead();
             BackupState state = BackupState.Read(view);
-            if (state is { LastGood: not null, Last: { } last } && Store.BackupStatus!.Failure is null)
+            if (state is { LastGoodTime: not null, LastChangeFile: { } last } && Store.BackupStatus!.Failure is null)
                 RequireFullBackup(last);
-            Site.Target.Keys.RequireOneKey(state, Site.Target);
-            rounds += state.Version > index && state is { Full: not null, Failure: null } && state.GoodRevision == view.Revision ? 1 : 0;
+            Environment.Target.Keys.RequireOnlyCurrentKey(state, Environment.Target);
+            rounds += state.Version > index && state is { LastFullBackup: not null, Failure: null } && state.LastGoodRevision == view.Revision
+                ? 1
+                : 0;
             index = Machine.Applied.Index.Value;
             return rounds == 2;
         });
@@ -142,16 +146,18 @@ internal sealed class RestoredCluster : IDisposable
         (_machine, _store, _counter) = (null, null, null);
     }
 
-    private KeyValueStoreOptions Options((string? Current, string? Previous) keys) => new()
+    private KeyValueStoreOptions CreateOptions((string? Current, string? Previous) keys) => new()
     {
-        ClusterId = _name, Peers = HasGeneratedId ? null : "replicas:7000", Backup = Site.Options(Node), TimeProvider = Site.Clock(Node),
+        ClusterId = _name, Peers = HasGeneratedId
+            ? null
+            : "replicas:7000", Backup = Environment.CreateOptions(Node), TimeProvider = Environment.CreateClock(Node),
         LeaseTimeProvider = Node.Requests!.Time, BackupEncryptionKey = keys.Current, PreviousBackupEncryptionKey = keys.Previous,
     };
 
-    private void RequireFullBackup(BackupName last)
+    private void RequireFullBackup(BackupFileName last)
     {
-        BackupHistory history = new BackupListing([.. Site.Target.Files.Keys]).GetHistory(last.History);
-        if (history.Ancestry(last).Last().Parent == 0 && !history.FullsBefore(last).Any())
+        BackupHistory history = new BackupListing([.. Environment.Target.Files.Keys]).GetHistory(last.History);
+        if (history.Ancestry(last).Last().ParentId == 0 && !history.FullBackupsBefore(last).Any())
         {
             throw new SimulationException(
                 $"Restore: the backups are reported as healthy, but the backup chain that ends with {last} has no full backup.");

@@ -6,13 +6,13 @@ namespace RaftKv.Testing.Backups;
 internal sealed class SimulatedBackupFile
 {
     /// <summary>Null for a file that holds no state.</summary>
-    public required BackupName? Name { get; init; }
+    public required BackupFileName? Name { get; init; }
 
     /// <summary>The history of the cluster that wrote it.</summary>
-    public required StateLedger Ledger { get; init; }
+    public required ExpectedStateLedger Ledger { get; init; }
 
     /// <summary>The last log entry that its writer had applied.</summary>
-    public required long Index { get; init; }
+    public required long AppliedIndex { get; init; }
 
     /// <summary>The true time at which the upload began.</summary>
     public required DateTimeOffset Time { get; init; }
@@ -26,7 +26,7 @@ internal sealed class SimulatedBackupFile
     public DateTimeOffset? DeletedAt { get; set; }
 
     /// <summary>Whether a member has tried to delete it. The files that this file depends on may then be gone.</summary>
-    public bool IsOutdated { get; set; }
+    public bool WasDeletionAttempted { get; set; }
 
     /// <summary>Whether the target refuses to delete it.</summary>
     public bool IsLocked { get; set; }

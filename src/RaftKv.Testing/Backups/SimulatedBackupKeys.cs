@@ -11,7 +11,7 @@ internal sealed class SimulatedBackupKeys(string? mode)
     private const string FirstKey = "the first backup key of the simulation";
     private const string SecondKey = "the second backup key of the simulation";
 
-    private int _processes;
+    private int _processCount;
 
     public static IReadOnlyList<string> Modes { get; } = ["encrypted", "enabling", "rotating"];
 
@@ -19,21 +19,21 @@ internal sealed class SimulatedBackupKeys(string? mode)
     public (string? Current, string? Previous) ForRestore => (mode is null ? null : FirstKey, mode == "rotating" ? SecondKey : null);
 
     public (string? Current, string? Previous) ForNextProcess() =>
-        mode is "enabling" or "rotating" && _processes++ % 2 == 0 ? (ForRestore.Previous, FirstKey) : ForRestore;
+        mode is "enabling" or "rotating" && _processCount++ % 2 == 0 ? (ForRestore.Previous, FirstKey) : ForRestore;
 
-    public BackupKeys Open() => new(ForRestore.Current, ForRestore.Previous);
+    public BackupKeyRing CreateRestoreKeys() => new(ForRestore.Current, ForRestore.Previous);
 
     /// <summary>Throws unless the newest state needs only the current key. An operator relies on that to retire the previous key.</summary>
-    public void RequireOneKey(BackupState state, SimulatedBackupTarget target)
+    public void RequireOnlyCurrentKey(BackupState state, SimulatedBackupTarget target)
     {
-        if (mode is null || state is not { HasMixedKeys: false, Full: { } full, Last: { } last })
+        if (mode is null || state is not { HasMixedKeys: false, LastFullBackup: { } full, LastChangeFile: { } last })
             return;
         BackupHistory history = new BackupListing([.. target.Files.Keys]).GetHistory(last.History);
-        foreach (BackupName name in history.Ancestry(last).TakeWhile(file => file.Id != full.Id).Append(full))
+        foreach (BackupFileName name in history.Ancestry(last).TakeWhile(file => file.Id != full.Id).Append(full))
         {
             if (target.Files.GetValueOrDefault(name) is not { IsGarbled: false } file)
                 continue;
-            using DecryptingStream content = new(new MemoryStream(file.Bytes), name, Open());
+            using DecryptingStream content = new(new MemoryStream(file.Bytes), name, CreateRestoreKeys());
             if (content.KeyId != state.KeyId)
             {
                 throw new SimulationException(

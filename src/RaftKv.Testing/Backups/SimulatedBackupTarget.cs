@@ -2,14 +2,16 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Backups;
 
-/// <summary>The files of a backup target. Restores read them directly, and members reach them through a <see cref="TargetConnection"/>.</summary>
+/// <summary>
+/// The files of a backup target. Restores read them directly, and members reach them through a <see cref="SimulatedBackupConnection"/>.
+/// </summary>
 /// <param name="random">Chooses which requests of a restore are throttled, and which downloads break.</param>
 internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTarget
 {
     public SortedDictionary<string, SimulatedBackupFile> Files { get; } = new(StringComparer.Ordinal);
 
     /// <summary>Every file that was ever stored, in order.</summary>
-    public List<SimulatedBackupFile> Written { get; } = [];
+    public List<SimulatedBackupFile> AllWrittenFiles { get; } = [];
 
     /// <summary>
     /// The fault for members' requests, or null: <c>refuses</c>, <c>throttles</c> (refuses half), <c>hangs</c>, <c>drops</c> (responses),
@@ -40,12 +42,12 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
     public Task DeleteAsync(string name, CancellationToken cancellationToken) => throw UnexpectedWriteError();
 
     /// <param name="name">The file's name.</param>
-    /// <param name="fault">Runs before the file is opened and before each read, and may throw.</param>
-    public Stream Open(string name, Action? fault = null)
+    /// <param name="injectFault">Runs before the file is opened and before each read, and may throw.</param>
+    public Stream Open(string name, Action? injectFault = null)
     {
-        fault?.Invoke();
+        injectFault?.Invoke();
         SimulatedBackupFile file = Files.GetValueOrDefault(name) ?? throw new FileNotFoundException(name);
-        return file.IsArchived ? throw new InvalidDataException("it is archived") : new Download(file.Bytes, CanSeek, fault);
+        return file.IsArchived ? throw new InvalidDataException("it is archived") : new DownloadStream(file.Bytes, CanSeek, injectFault);
     }
 
     public void Archive(SimulatedBackupFile file) => IsDamaged = file.IsArchived = true;
@@ -60,14 +62,14 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
             throw new IOException("The simulated backup target is throttling the restore's requests.");
     }
 
-    private sealed class Download(byte[] bytes, bool canSeek, Action? fault) : MemoryStream(bytes, writable: false)
+    private sealed class DownloadStream(byte[] bytes, bool canSeek, Action? injectFault) : MemoryStream(bytes, writable: false)
     {
         public override bool CanSeek => canSeek;
 
         // Return at most a third of the file, so that even a small one can break in the middle.
         public override int Read(byte[] buffer, int offset, int count)
         {
-            fault?.Invoke();
+            injectFault?.Invoke();
             return base.Read(buffer, offset, Math.Min(count, 1 + ((int)Length / 3)));
         }
     }

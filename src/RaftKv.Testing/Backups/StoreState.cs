@@ -17,24 +17,24 @@ internal sealed record StoreState(
     long Index, long Revision, ImmutableSortedDictionary<string, (string Value, string Facts)> Keys, string? Leases, string Records, string Settings)
 {
     /// <summary>The remaining milliseconds of each lease, as of the last logged reading of the clock.</summary>
-    public required Dictionary<long, long> Remaining { get; init; }
+    public required Dictionary<long, long> LeaseRemainingMillis { get; init; }
 
     /// <summary>The milliseconds for which each lease was granted.</summary>
-    public required Dictionary<long, long> TimesToLive { get; init; }
+    public required Dictionary<long, long> LeaseTtlMillis { get; init; }
 
     /// <summary>Whether a lease exists and has keys.</summary>
-    public bool HasKeysOf(long lease) =>
-        Remaining.ContainsKey(lease) && Keys.Values.Any(key => key.Facts.EndsWith($" {lease}", StringComparison.Ordinal));
+    public bool HasKeysWithLease(long lease) =>
+        LeaseRemainingMillis.ContainsKey(lease) && Keys.Values.Any(key => key.Facts.EndsWith($" {lease}", StringComparison.Ordinal));
 
     public static StoreState Read(MvccReadTransaction view, long index, long revision = 0)
     {
         Storage.Mvcc.RangeResult all = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = revision });
         ILookup<bool, string> records = view.ListBlobs(BlobNames.Record([]), default, int.MaxValue)
-            .Select(static blob => $"{Text(blob.Name[1..])}={Convert.ToHexString(StoredRecords.Read("", blob.Value).Value.Span)}")
+            .Select(static blob => $"{Text(blob.Name[1..])}={Convert.ToHexString(StoredRecordTable.Decode("", blob.Value).Value.Span)}")
             .Where(static record => !record.StartsWith("raftkv/backup", StringComparison.Ordinal)
                 && !record.StartsWith("raftkv/restored", StringComparison.Ordinal))
             .ToLookup(static record => record.StartsWith("raftkv/", StringComparison.Ordinal));
-        ClockTime clock = ClockRecord.Read(view).Reading.Time;
+        ClusterTime clock = ClusterClockRecord.Read(view).Reading.Time;
         List<LeaseChange> leases = LeaseRecord.ReadAll(view);
         return new StoreState(
             index,
@@ -47,8 +47,9 @@ internal sealed record StoreState(
             string.Join(' ', records[false]),
             string.Join(' ', records[true]))
         {
-            TimesToLive = leases.ToDictionary(static lease => lease.Id, static lease => lease.Record!.Value.TimeToLive),
-            Remaining = leases.ToDictionary(static lease => lease.Id, lease => lease.Record!.Value.RemainingAt(clock.ForLease(lease.Id))),
+            LeaseTtlMillis = leases.ToDictionary(static lease => lease.Id, static lease => lease.Record!.Value.TimeToLive),
+            LeaseRemainingMillis = leases.ToDictionary(
+                static lease => lease.Id, lease => lease.Record!.Value.RemainingAt(clock.MillisForLease(lease.Id))),
         };
     }
 

@@ -56,13 +56,13 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
     {
         Dictionary<string, string> holders = [];
         HashSet<string> releasedTokens = [];
-        IEnumerable<(int At, HistoryCall Call, bool IsEnd)> moments =
+        IEnumerable<(int At, HistoryCall Call, bool IsEnd)> lockEvents =
         [
             .. calls.Where(call => FindAcquisition(call.Call) is not null && call.Answer is { Succeeded: true })
                 .Select(call => (call.Ended, call, true)),
             .. calls.Where(call => FindRelease(call.Call) is not null).Select(call => (call.Started, call, false)),
         ];
-        foreach ((_, HistoryCall call, bool isEnd) in moments.OrderBy(moment => moment.At))
+        foreach ((_, HistoryCall call, bool isEnd) in lockEvents.OrderBy(lockEvent => lockEvent.At))
         {
             if (!isEnd)
             {

@@ -21,14 +21,14 @@ public sealed class RevisionOrder : IHistoryChecker
             return violations;
         HistoryCall[] completed =
         [
-            .. history.Calls.Where(call => call.Answer is not null && ReadRevision(call) <= log.Last).OrderBy(ReadRevision),
+            .. history.Calls.Where(call => call.Answer is not null && RevisionObservedBy(call) <= log.Last).OrderBy(RevisionObservedBy),
         ];
         StoreModel model = new(history.Calls.Select(call => call.Call));
         StoreModelState state = model.Initial;
         long revision = 1;
         foreach (HistoryCall call in completed)
         {
-            for (; revision < ReadRevision(call); revision++)
+            for (; revision < RevisionObservedBy(call); revision++)
                 state = ApplyChanges(state, log[revision + 1]!.Value.Changes);
             model.Apply(state, call.Call, out StoreAnswer expected);
             if (!expected.Agrees(call.Answer!))
@@ -38,7 +38,7 @@ public sealed class RevisionOrder : IHistoryChecker
     }
 
     // A write is checked against the state just before its revision, and a read against the state at its revision.
-    private static long ReadRevision(HistoryCall call)
+    private static long RevisionObservedBy(HistoryCall call)
     {
         if (call.Call.AtRevision > 0)
             return call.Call.AtRevision;
@@ -65,17 +65,17 @@ public sealed class RevisionOrder : IHistoryChecker
     {
         // Sweep the starts and ends in order, tracking the highest revision that was returned before each call began.
         HistoryCall[] callsByEnd = [.. history.Calls.Where(call => call.Answer is not null).OrderBy(call => call.Ended)];
-        (long newest, HistoryCall? newestCall, int ended) = (0L, null, 0);
+        (long newestRevision, HistoryCall? newestCall, int endedCount) = (0L, null, 0);
         foreach (HistoryCall call in history.Calls.Where(call => call.Answer is not null && call.Call.IsLinearizable))
         {
-            for (; ended < callsByEnd.Length && callsByEnd[ended].Ended < call.Started; ended++)
+            for (; endedCount < callsByEnd.Length && callsByEnd[endedCount].Ended < call.Started; endedCount++)
             {
-                if (callsByEnd[ended].Answer!.Revision > newest)
-                    (newest, newestCall) = (callsByEnd[ended].Answer!.Revision, callsByEnd[ended]);
+                if (callsByEnd[endedCount].Answer!.Revision > newestRevision)
+                    (newestRevision, newestCall) = (callsByEnd[endedCount].Answer!.Revision, callsByEnd[endedCount]);
             }
-            long minRevision = IsWrite(call) ? newest + 1 : newest;
+            long minRevision = IsWrite(call) ? newestRevision + 1 : newestRevision;
             if (call.Answer!.Revision < minRevision)
-                yield return $"{call} began after revision {newest} had been returned to {newestCall}.";
+                yield return $"{call} began after revision {newestRevision} had been returned to {newestCall}.";
         }
         foreach (IGrouping<long, HistoryCall> revision in callsByEnd.Where(IsWrite).GroupBy(call => call.Answer!.Revision))
         {

@@ -70,10 +70,10 @@ public sealed class StoreModelState : IEquatable<StoreModelState>
         while (low <= high)
         {
             int middle = (low + high) / 2;
-            int order = string.CompareOrdinal(_pairs[middle].Key, key);
-            if (order == 0)
+            int comparison = string.CompareOrdinal(_pairs[middle].Key, key);
+            if (comparison == 0)
                 return middle;
-            if (order < 0)
+            if (comparison < 0)
                 low = middle + 1;
             else
                 high = middle - 1;

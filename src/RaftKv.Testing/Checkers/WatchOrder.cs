@@ -17,20 +17,21 @@ public sealed class WatchOrder : IHistoryChecker
         ArgumentNullException.ThrowIfNull(history);
         RevisionLog log = history.Revisions;
         List<string> violations = [];
-        Dictionary<string, long> next = [];
+        Dictionary<string, long> nextRevisionByWatch = [];
         foreach (HistoryEvent historyEvent in history.Events)
         {
             switch (historyEvent)
             {
                 case WatchStarted started:
-                    next[started.Actor] = started.FromRevision;
+                    nextRevisionByWatch[started.Actor] = started.FromRevision;
                     break;
-                case WatchRefused refused when refused.CompactedRevision <= next.GetValueOrDefault(refused.Actor):
-                    violations.Add($"{refused.Actor} was told that revision {next[refused.Actor]} is compacted, but the store was only compacted up "
-                        + $"to {refused.CompactedRevision}.");
+                case WatchRefused refused when refused.CompactedRevision <= nextRevisionByWatch.GetValueOrDefault(refused.Actor):
+                    violations.Add(
+                        $"{refused.Actor} was told that revision {nextRevisionByWatch[refused.Actor]} is compacted, but the store was only "
+                        + $"compacted up to {refused.CompactedRevision}.");
                     break;
                 case WatchDelivered delivered:
-                    CheckDelivery(delivered, next, log, violations);
+                    CheckDelivery(delivered, nextRevisionByWatch, log, violations);
                     break;
                 default:
                     break;
@@ -39,10 +40,11 @@ public sealed class WatchOrder : IHistoryChecker
         return violations;
     }
 
-    private static void CheckDelivery(WatchDelivered delivered, Dictionary<string, long> next, RevisionLog log, List<string> violations)
+    private static void CheckDelivery(
+        WatchDelivered delivered, Dictionary<string, long> nextRevisionByWatch, RevisionLog log, List<string> violations)
     {
         string watch = delivered.Actor;
-        long expected = next.GetValueOrDefault(watch, 2);
+        long expected = nextRevisionByWatch.GetValueOrDefault(watch, 2);
         IReadOnlyList<HistoryChange> changes = delivered.Changes;
         // Split the batch into runs of one revision. A revision that appears in two runs was delivered twice.
         for (int start = 0, end; start < changes.Count; start = end)
@@ -57,7 +59,7 @@ public sealed class WatchOrder : IHistoryChecker
                 if (log[expected] is { } missed)
                     violations.Add($"{watch} missed revision {expected}, which {missed.Watch} saw.");
             }
-            if (log[revision] is { } known && !IsSame(known.Changes, changes, start, end))
+            if (log[revision] is { } known && !AreChangesEqual(known.Changes, changes, start, end))
             {
                 violations.Add($"{watch} saw revision {revision} as {string.Join(' ', changes.Take(start..end))}, but {known.Watch} saw it as "
                     + $"{string.Join(' ', known.Changes)}.");
@@ -71,10 +73,10 @@ public sealed class WatchOrder : IHistoryChecker
             if (log[expected] is { } missed)
                 violations.Add($"{watch} missed revision {expected}, which {missed.Watch} saw.");
         }
-        next[watch] = expected;
+        nextRevisionByWatch[watch] = expected;
     }
 
-    private static bool IsSame(IReadOnlyList<HistoryChange> known, IReadOnlyList<HistoryChange> changes, int start, int end)
+    private static bool AreChangesEqual(IReadOnlyList<HistoryChange> known, IReadOnlyList<HistoryChange> changes, int start, int end)
     {
         if (known.Count != end - start)
             return false;

@@ -44,18 +44,18 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
     public void Explore(Action<SimulatedDisk> check)
     {
         ArgumentNullException.ThrowIfNull(check);
-        int[] choiceCounts = disk.CrashChoices();
+        int[] choiceCounts = disk.CrashOutcomeCounts();
         Moments++;
-        bool isComplete = Combinations(choiceCounts) <= statesMax;
+        bool isComplete = CountCombinations(choiceCounts) <= statesMax;
         MomentsComplete += isComplete ? 1 : 0;
         foreach (int[] choices in isComplete ? AllCombinations(choiceCounts) : SampleCombinations(choiceCounts))
         {
             States++;
-            check(disk.AfterCrash(choices));
+            check(disk.CopyAfterCrash(choices));
         }
     }
 
-    private static double Combinations(int[] choiceCounts)
+    private static double CountCombinations(int[] choiceCounts)
     {
         double product = 1;
         foreach (int count in choiceCounts)
@@ -80,19 +80,19 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
 
     private IEnumerable<int[]> SampleCombinations(int[] choiceCounts)
     {
-        int[] none = new int[choiceCounts.Length];
-        int[] everything = [.. choiceCounts.Select(count => count - 1)];
-        yield return none;
-        yield return everything;
+        int[] allLost = new int[choiceCounts.Length];
+        int[] allKept = [.. choiceCounts.Select(count => count - 1)];
+        yield return allLost;
+        yield return allKept;
         int[] variableItems = [.. Enumerable.Range(0, choiceCounts.Length).Where(item => choiceCounts[item] > 1)];
         int singleItemCount = Math.Min(variableItems.Length, statesMax / 4);
         for (int i = 0; i < singleItemCount; i++)
         {
             int item = variableItems[variableItems.Length == singleItemCount ? i : random.Next(variableItems.Length)];
-            int[] kept = (int[])none.Clone();
-            kept[item] = everything[item];
+            int[] kept = (int[])allLost.Clone();
+            kept[item] = allKept[item];
             yield return kept;
-            int[] lost = (int[])everything.Clone();
+            int[] lost = (int[])allKept.Clone();
             lost[item] = 0;
             yield return lost;
         }

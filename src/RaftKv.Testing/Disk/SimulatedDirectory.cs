@@ -4,12 +4,12 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Testing.Disk;
 
 /// <summary>A handle to a directory of a <see cref="SimulatedDisk"/>. It is valid until the machine crashes.</summary>
-internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryEntries names) : IStorageDirectory
+internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryEntries entries) : IStorageDirectory
 {
     private readonly int _bootNumber = disk.BootNumber;
     private bool _failed;
 
-    public string Path => "/" + names.Path;
+    public string Path => "/" + entries.Path;
 
     public long? MeasureFreeBytes() => Math.Max(0, disk.CapacityBytes - disk.UsedBytes);
 
@@ -18,7 +18,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             ThrowIfUnusable();
-            return [.. names.Files.Keys];
+            return [.. entries.Files.Keys];
         }
     }
 
@@ -27,7 +27,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             ThrowIfUnusable();
-            return names.Files.ContainsKey(name);
+            return entries.Files.ContainsKey(name);
         }
     }
 
@@ -36,10 +36,10 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             CheckName(name);
-            if (names.Files.ContainsKey(name))
-                throw new StorageIoException($"{names.Join(name)} exists.");
-            Change(DiskOperationKind.Create, name, () => names.Create(name));
-            return new SimulatedFile(disk, names.Join(name), name, names.Files[name]);
+            if (entries.Files.ContainsKey(name))
+                throw new StorageIoException($"{entries.PathOf(name)} exists.");
+            Change(DiskOperationKind.Create, name, () => entries.Create(name));
+            return new SimulatedFile(disk, entries.PathOf(name), name, entries.Files[name]);
         }
     }
 
@@ -48,9 +48,9 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             CheckName(name);
-            if (!names.Files.TryGetValue(name, out SimulatedInode? inode))
-                throw new StorageIoException($"{names.Join(name)}: no such file.");
-            return new SimulatedFile(disk, names.Join(name), name, inode);
+            if (!entries.Files.TryGetValue(name, out SimulatedInode? inode))
+                throw new StorageIoException($"{entries.PathOf(name)}: no such file.");
+            return new SimulatedFile(disk, entries.PathOf(name), name, inode);
         }
     }
 
@@ -60,10 +60,10 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         {
             CheckName(from);
             CheckName(to);
-            if (!names.Files.ContainsKey(from))
-                throw new StorageIoException($"{names.Join(from)}: no such file.");
+            if (!entries.Files.ContainsKey(from))
+                throw new StorageIoException($"{entries.PathOf(from)}: no such file.");
             CheckClosed(from);
-            Change(DiskOperationKind.Rename, from, () => names.Rename(from, to));
+            Change(DiskOperationKind.Rename, from, () => entries.Rename(from, to));
         }
     }
 
@@ -73,7 +73,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         {
             CheckName(name);
             CheckClosed(name);
-            Change(DiskOperationKind.Delete, name, () => names.Delete(name));
+            Change(DiskOperationKind.Delete, name, () => entries.Delete(name));
         }
     }
 
@@ -82,7 +82,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             CheckName(name);
-            return new SimulatedDirectory(disk, SimulatedDisk.Subdirectory(names, name));
+            return new SimulatedDirectory(disk, SimulatedDisk.GetOrAddSubdirectory(entries, name));
         }
     }
 
@@ -91,7 +91,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             ThrowIfUnusable();
-            DiskFault fault = disk.BeginOperation(DiskOperationKind.FlushDirectory, names.Path, 0, 0);
+            DiskFault fault = disk.BeginOperation(DiskOperationKind.FlushDirectory, entries.Path, 0, 0);
             if (fault == DiskFault.Crash)
                 throw disk.PowerOff();
             if (fault == DiskFault.Fail)
@@ -100,7 +100,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
                 ThrowIfUnusable();
             }
 
-            names.Flush();
+            entries.Flush();
         }
     }
 
@@ -109,10 +109,10 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         lock (disk.Gate)
         {
             ThrowIfUnusable();
-            if (names.Locked)
+            if (entries.Locked)
                 throw new StorageLockedException($"{Path} is locked by another live process.");
-            names.Locked = true;
-            return new HeldLock(disk, names, _bootNumber);
+            entries.Locked = true;
+            return new SimulatedDirectoryLock(disk, entries, _bootNumber);
         }
     }
 
@@ -122,7 +122,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
 
     private void Change(DiskOperationKind kind, string name, Action change)
     {
-        DiskFault fault = disk.BeginOperation(kind, names.Join(name), 0, 0);
+        DiskFault fault = disk.BeginOperation(kind, entries.PathOf(name), 0, 0);
         change();
         if (fault == DiskFault.Crash)
             throw disk.PowerOff();
@@ -138,8 +138,8 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
 
     private void CheckClosed(string name)
     {
-        if (names.Files.TryGetValue(name, out SimulatedInode? inode) && inode.OpenHandles > 0)
-            throw new StorageIoException($"{names.Join(name)} is open.");
+        if (entries.Files.TryGetValue(name, out SimulatedInode? inode) && inode.OpenHandles > 0)
+            throw new StorageIoException($"{entries.PathOf(name)} is open.");
     }
 
     private void ThrowIfUnusable()
@@ -149,7 +149,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
             throw new StorageFailedException($"A flush of the directory {Path} failed, so the directory can no longer be used.");
     }
 
-    private sealed class HeldLock(SimulatedDisk disk, SimulatedDirectoryEntries names, int boot) : IDisposable
+    private sealed class SimulatedDirectoryLock(SimulatedDisk disk, SimulatedDirectoryEntries entries, int bootNumber) : IDisposable
     {
         private bool _released;
 
@@ -157,8 +157,8 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         {
             lock (disk.Gate)
             {
-                if (!_released && boot == disk.BootNumber)
-                    names.Locked = false;
+                if (!_released && bootNumber == disk.BootNumber)
+                    entries.Locked = false;
                 _released = true;
             }
         }

@@ -16,7 +16,7 @@ internal sealed class SimulatedDirectoryEntries(string path)
 
     public bool Locked { get; set; }
 
-    public string Join(string name) => path.Length == 0 ? name : $"{path}/{name}";
+    public string PathOf(string name) => path.Length == 0 ? name : $"{path}/{name}";
 
     public void Create(string name) => Apply(new EntryChange(name, null, new SimulatedInode()));
 
@@ -25,13 +25,13 @@ internal sealed class SimulatedDirectoryEntries(string path)
     public void Delete(string name) => Apply(new EntryChange(name, null, null));
 
     /// <summary>Releases all locks and file handles of a process that has died.</summary>
-    public void Release()
+    public void ReleaseLocksAndHandles()
     {
         Locked = false;
         foreach (SimulatedInode inode in Inodes().Concat(Files.Values))
-            inode.Reopen();
+            inode.OnProcessDied();
         foreach (SimulatedDirectoryEntries directory in Directories.Values)
-            directory.Release();
+            directory.ReleaseLocksAndHandles();
     }
 
     public void Flush()
@@ -46,13 +46,13 @@ internal sealed class SimulatedDirectoryEntries(string path)
     /// Returns the number of crash outcomes for each unflushed item. Name changes come first (0 is lost, 1 is kept), then the files, and then the
     /// subdirectories.
     /// </summary>
-    public IEnumerable<int> CrashChoices() =>
+    public IEnumerable<int> CrashOutcomeCounts() =>
         _pending.Select(_ => 2)
-            .Concat(Inodes().SelectMany(inode => inode.CrashChoices()))
-            .Concat(Directories.Values.SelectMany(directory => directory.CrashChoices()));
+            .Concat(Inodes().SelectMany(inode => inode.CrashOutcomeCounts()))
+            .Concat(Directories.Values.SelectMany(directory => directory.CrashOutcomeCounts()));
 
-    /// <summary>Returns the directory after a crash, given one outcome for each of <see cref="CrashChoices"/>.</summary>
-    public SimulatedDirectoryEntries AfterCrash(IEnumerator<int> choices)
+    /// <summary>Returns the directory after a crash, given one outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
+    public SimulatedDirectoryEntries CopyAfterCrash(IEnumerator<int> choices)
     {
         SortedDictionary<string, SimulatedInode> names = new(_durable, StringComparer.Ordinal);
         foreach (EntryChange change in _pending)
@@ -64,37 +64,37 @@ internal sealed class SimulatedDirectoryEntries(string path)
 
         Dictionary<SimulatedInode, SimulatedInode> crashedInodes = [];
         foreach (SimulatedInode inode in Inodes())
-            crashedInodes.Add(inode, inode.AfterCrash(choices));
+            crashedInodes.Add(inode, inode.CopyAfterCrash(choices));
         SimulatedDirectoryEntries directory = new(path);
         foreach ((string name, SimulatedInode inode) in names)
             directory.Files.Add(name, crashedInodes[inode]);
         foreach ((string name, SimulatedDirectoryEntries sub) in Directories)
-            directory.Directories.Add(name, sub.AfterCrash(choices));
+            directory.Directories.Add(name, sub.CopyAfterCrash(choices));
         directory.Flush();
         return directory;
     }
 
-    /// <summary>Draws a random outcome for each of <see cref="CrashChoices"/>.</summary>
-    public List<int> DrawChoices(CrashStyle style, SplittableRandom random)
+    /// <summary>Draws a random outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
+    public List<int> PickCrashOutcomes(CrashWriteLossMode style, SplittableRandom random)
     {
         int cutoff = style switch
         {
-            CrashStyle.LoseAll => 0,
-            CrashStyle.Prefix => random.Next(_pending.Count + 1),
+            CrashWriteLossMode.LoseAll => 0,
+            CrashWriteLossMode.KeepPrefix => random.Next(_pending.Count + 1),
             _ => _pending.Count,
         };
         List<int> choices = [];
         for (int i = 0; i < _pending.Count; i++)
-            choices.Add(i < cutoff && (style != CrashStyle.Scatter || random.Chance(0.5)) ? 1 : 0);
+            choices.Add(i < cutoff && (style != CrashWriteLossMode.KeepRandomSectors || random.Chance(0.5)) ? 1 : 0);
         foreach (SimulatedInode inode in Inodes())
-            choices.AddRange(inode.DrawChoices(style, random));
+            choices.AddRange(inode.PickCrashOutcomes(style, random));
         foreach (SimulatedDirectoryEntries directory in Directories.Values)
-            choices.AddRange(directory.DrawChoices(style, random));
+            choices.AddRange(directory.PickCrashOutcomes(style, random));
         return choices;
     }
 
     private IEnumerable<SimulatedInode> Inodes() =>
-        _durable.Values.Concat(_pending.Select(change => change.Created).OfType<SimulatedInode>()).Distinct();
+        _durable.Values.Concat(_pending.Select(change => change.CreatedInode).OfType<SimulatedInode>()).Distinct();
 
     private void Apply(EntryChange change)
     {
@@ -103,15 +103,15 @@ internal sealed class SimulatedDirectoryEntries(string path)
     }
 
     /// <summary>A pending name change. A creation has an inode, a rename has an old name, and a deletion has neither.</summary>
-    private sealed record EntryChange(string Name, string? From, SimulatedInode? Created)
+    private sealed record EntryChange(string Name, string? OldName, SimulatedInode? CreatedInode)
     {
         public void ApplyTo(SortedDictionary<string, SimulatedInode> files)
         {
-            if (Created is not null)
-                files[Name] = Created;
-            else if (From is null)
+            if (CreatedInode is not null)
+                files[Name] = CreatedInode;
+            else if (OldName is null)
                 files.Remove(Name);
-            else if (files.Remove(From, out SimulatedInode? moved))
+            else if (files.Remove(OldName, out SimulatedInode? moved))
                 files[Name] = moved;
         }
     }

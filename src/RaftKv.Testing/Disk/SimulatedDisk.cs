@@ -76,8 +76,8 @@ public sealed class SimulatedDisk(SplittableRandom random)
     {
         lock (Gate)
         {
-            using List<int>.Enumerator choices = _root.DrawChoices((CrashStyle)random.Next(4), random).GetEnumerator();
-            _root = _root.AfterCrash(choices);
+            using List<int>.Enumerator choices = _root.PickCrashOutcomes((CrashWriteLossMode)random.Next(4), random).GetEnumerator();
+            _root = _root.CopyAfterCrash(choices);
             _bootNumber++;
             _isOff = false;
         }
@@ -92,7 +92,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     {
         lock (Gate)
         {
-            _root.Release();
+            _root.ReleaseLocksAndHandles();
             _bootNumber++;
         }
     }
@@ -103,14 +103,14 @@ public sealed class SimulatedDisk(SplittableRandom random)
         lock (Gate)
         {
             List<string> paths = [];
-            Collect(_root, paths);
+            CollectFilePaths(_root, paths);
             paths.Sort(StringComparer.Ordinal);
             return paths;
         }
     }
 
     /// <summary>The total length of the files whose paths begin with a prefix.</summary>
-    internal long BytesUnder(string prefix)
+    internal long FileBytesWithPrefix(string prefix)
     {
         lock (Gate)
             return Files().Where(path => path.StartsWith(prefix, StringComparison.Ordinal)).Sum(path => Find(path).Length);
@@ -140,7 +140,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
             string[] parts = path.Split('/');
             SimulatedDirectoryEntries directory = _root;
             foreach (string part in parts[..^1])
-                directory = Subdirectory(directory, part);
+                directory = GetOrAddSubdirectory(directory, part);
             directory.Create(parts[^1]);
             directory.Files[parts[^1]].Write(0, content);
             directory.Files[parts[^1]].Flush();
@@ -158,7 +158,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         {
             SimulatedInode inode = Find(path);
             ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(offset, inode.Length);
-            inode.Flip(offset, mask);
+            inode.FlipBits(offset, mask);
         }
     }
 
@@ -173,29 +173,29 @@ public sealed class SimulatedDisk(SplittableRandom random)
     }
 
     /// <summary>Returns a copy of the disk with only the flushed data. This disk is unchanged.</summary>
-    internal SimulatedDisk CopyFlushed() => AfterCrash(Enumerable.Repeat(0, int.MaxValue));
+    internal SimulatedDisk CopyFlushed() => CopyAfterCrash(Enumerable.Repeat(0, int.MaxValue));
 
     /// <summary>Returns the number of possible crash outcomes for each unflushed item.</summary>
-    internal int[] CrashChoices()
+    internal int[] CrashOutcomeCounts()
     {
         lock (Gate)
-            return [.. _root.CrashChoices()];
+            return [.. _root.CrashOutcomeCounts()];
     }
 
     /// <summary>Returns a copy of the disk after a crash with the given outcomes. This disk is unchanged.</summary>
-    internal SimulatedDisk AfterCrash(IEnumerable<int> choices)
+    internal SimulatedDisk CopyAfterCrash(IEnumerable<int> choices)
     {
         lock (Gate)
         {
             using IEnumerator<int> next = choices.GetEnumerator();
-            return new SimulatedDisk(random.Fork("after a crash")) { _root = _root.AfterCrash(next) };
+            return new SimulatedDisk(random.Fork("after a crash")) { _root = _root.CopyAfterCrash(next) };
         }
     }
 
-    internal static SimulatedDirectoryEntries Subdirectory(SimulatedDirectoryEntries parent, string name)
+    internal static SimulatedDirectoryEntries GetOrAddSubdirectory(SimulatedDirectoryEntries parent, string name)
     {
         if (!parent.Directories.TryGetValue(name, out SimulatedDirectoryEntries? directory))
-            parent.Directories.Add(name, directory = new SimulatedDirectoryEntries(parent.Join(name)));
+            parent.Directories.Add(name, directory = new SimulatedDirectoryEntries(parent.PathOf(name)));
         return directory;
     }
 
@@ -203,7 +203,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     /// <returns>The fault that the caller must simulate. For a crash, the caller performs its part and then calls <see cref="PowerOff"/>.</returns>
     internal DiskFault BeginOperation(DiskOperationKind kind, string path, long offset, long length)
     {
-        Count(kind, length);
+        CountOperation(kind, length);
         DiskOperation operation = new(kind, path, offset, length, kind == DiskOperationKind.Read ? 0 : Operations);
         DiskFault fault = Faults?.Invoke(operation) ?? DiskFault.None;
         bool needsSpace = kind is DiskOperationKind.Write or DiskOperationKind.SetLength or DiskOperationKind.Create;
@@ -217,7 +217,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     }
 
     /// <summary>Throws if growing a file would exceed the capacity.</summary>
-    internal void Reserve(SimulatedInode inode, long length)
+    internal void ThrowIfOverCapacity(SimulatedInode inode, long length)
     {
         long growth = length - inode.Length;
         if (growth > 0 && CapacityBytes != long.MaxValue && SumFileBytes(_root) + growth > CapacityBytes)
@@ -258,9 +258,9 @@ public sealed class SimulatedDisk(SplittableRandom random)
         return CrashedError();
     }
 
-    internal void ThrowIfCrashed(int boot)
+    internal void ThrowIfCrashed(int bootNumber)
     {
-        if (_isOff || boot != _bootNumber)
+        if (_isOff || bootNumber != _bootNumber)
             throw CrashedError();
     }
 
@@ -269,14 +269,14 @@ public sealed class SimulatedDisk(SplittableRandom random)
     private static long SumFileBytes(SimulatedDirectoryEntries directory) =>
         directory.Files.Values.Sum(file => file.Length) + directory.Directories.Values.Sum(SumFileBytes);
 
-    private static void Collect(SimulatedDirectoryEntries directory, List<string> paths)
+    private static void CollectFilePaths(SimulatedDirectoryEntries directory, List<string> paths)
     {
-        paths.AddRange(directory.Files.Keys.Select(directory.Join));
+        paths.AddRange(directory.Files.Keys.Select(directory.PathOf));
         foreach (SimulatedDirectoryEntries sub in directory.Directories.Values)
-            Collect(sub, paths);
+            CollectFilePaths(sub, paths);
     }
 
-    private void Count(DiskOperationKind kind, long length)
+    private void CountOperation(DiskOperationKind kind, long length)
     {
         if (kind == DiskOperationKind.Read)
         {

@@ -57,7 +57,7 @@ internal sealed class SimulatedFile : IStorageFile
         {
             ThrowIfUnusable();
             DiskFault fault = _disk.BeginOperation(DiskOperationKind.Write, _path, offset, source.Length);
-            _disk.Reserve(_inode, offset + source.Length);
+            _disk.ThrowIfOverCapacity(_inode, offset + source.Length);
             _disk.Write(_inode, fault, offset, source);
             if (fault == DiskFault.Crash)
                 throw _disk.PowerOff();
@@ -73,7 +73,7 @@ internal sealed class SimulatedFile : IStorageFile
         {
             ThrowIfUnusable();
             DiskFault fault = _disk.BeginOperation(DiskOperationKind.SetLength, _path, length, 0);
-            _disk.Reserve(_inode, length);
+            _disk.ThrowIfOverCapacity(_inode, length);
             _inode.SetLength(length);
             if (fault == DiskFault.Crash)
                 throw _disk.PowerOff();

@@ -11,11 +11,11 @@ internal sealed class SimulatedInode
 {
     public const int SectorBytes = 512;
 
-    private SparseBytes _visible = new();
-    private readonly SortedList<long, List<SectorVersion>> _pending = [];
+    private SparseByteArray _cachedContent = new();
+    private readonly SortedList<long, List<SectorVersion>> _unflushedSectors = [];
     private readonly List<(long Sequence, long Length)> _pendingLengths = [];
-    private readonly SparseBytes _durable = new();
-    private readonly List<(long Offset, long Length)> _unreadable = [];
+    private readonly SparseByteArray _durableContent = new();
+    private readonly List<(long Offset, long Length)> _unreadableRanges = [];
 
     // Buffers that a flush has freed are reused for later writes.
     private readonly Stack<List<SectorVersion>> _spareLists = new();
@@ -32,11 +32,11 @@ internal sealed class SimulatedInode
     {
     }
 
-    private SimulatedInode(SparseBytes content, long length, List<(long Offset, long Length)> unreadable)
+    private SimulatedInode(SparseByteArray content, long length, List<(long Offset, long Length)> unreadable)
     {
-        _unreadable.AddRange(unreadable);
-        _durable = content;
-        _visible = content.Clone();
+        _unreadableRanges.AddRange(unreadable);
+        _durableContent = content;
+        _cachedContent = content.Clone();
         _durableLength = length;
         Length = length;
     }
@@ -45,7 +45,7 @@ internal sealed class SimulatedInode
 
     public int OpenHandles { get; set; }
 
-    public void Read(long offset, Span<byte> destination) => _visible.Read(offset, destination);
+    public void Read(long offset, Span<byte> destination) => _cachedContent.Read(offset, destination);
 
     public void Write(long offset, ReadOnlySpan<byte> source)
     {
@@ -55,7 +55,7 @@ internal sealed class SimulatedInode
         if (_withheldWrite is { } withheld && offset < withheld.Offset)
             ApplyWithheldWrite();
         _hasLaterWrite |= _withheldWrite is not null && source.ContainsAnyExcept((byte)0);
-        _visible.Write(offset, source);
+        _cachedContent.Write(offset, source);
         _sequence++;
         if (offset + source.Length > Length)
         {
@@ -63,7 +63,7 @@ internal sealed class SimulatedInode
             _pendingLengths.Add((_sequence, Length));
         }
 
-        RememberSectors(offset / SectorBytes, (offset + source.Length - 1) / SectorBytes);
+        RecordSectorVersions(offset / SectorBytes, (offset + source.Length - 1) / SectorBytes);
     }
 
     /// <summary>Withholds a write. It is lost permanently once a later write is flushed.</summary>
@@ -82,7 +82,7 @@ internal sealed class SimulatedInode
             return;
         _withheldWrite = null;
         Write(withheld.Offset, withheld.Content);
-        _durable.Write(withheld.Offset, withheld.Content);
+        _durableContent.Write(withheld.Offset, withheld.Content);
         _durableLength = Math.Max(_durableLength, withheld.Offset + withheld.Content.Length);
     }
 
@@ -91,12 +91,12 @@ internal sealed class SimulatedInode
         _sequence++;
         if (length < Length)
         {
-            _visible.Truncate(length);
+            _cachedContent.Truncate(length);
             if (length % SectorBytes != 0)
-                RememberSectors(length / SectorBytes, length / SectorBytes);
-            long[] cutOff = [.. _pending.Keys.Where(sector => sector * SectorBytes >= length)];
-            foreach (long sector in cutOff)
-                RememberSectors(sector, sector);
+                RecordSectorVersions(length / SectorBytes, length / SectorBytes);
+            long[] truncatedSectors = [.. _unflushedSectors.Keys.Where(sector => sector * SectorBytes >= length)];
+            foreach (long sector in truncatedSectors)
+                RecordSectorVersions(sector, sector);
         }
 
         Length = length;
@@ -107,10 +107,10 @@ internal sealed class SimulatedInode
     {
         if (_hasLaterWrite)
             _withheldWrite = null;
-        ApplyLengths(long.MaxValue);
-        for (int i = 0; i < _pending.Count; i++)
-            _durable.Write(_pending.GetKeyAtIndex(i) * SectorBytes, _pending.GetValueAtIndex(i)[^1].Content);
-        _durable.Truncate(_durableLength);
+        ApplyPendingLengths(long.MaxValue);
+        for (int i = 0; i < _unflushedSectors.Count; i++)
+            _durableContent.Write(_unflushedSectors.GetKeyAtIndex(i) * SectorBytes, _unflushedSectors.GetValueAtIndex(i)[^1].Content);
+        _durableContent.Truncate(_durableLength);
         ClearPending();
     }
 
@@ -120,30 +120,30 @@ internal sealed class SimulatedInode
     /// </summary>
     public void FailFlush(SplittableRandom random)
     {
-        foreach ((long sector, List<SectorVersion> versions) in _pending)
+        foreach ((long sector, List<SectorVersion> versions) in _unflushedSectors)
         {
             if (random.Chance(0.5))
-                _durable.Write(sector * SectorBytes, versions[^1].Content);
+                _durableContent.Write(sector * SectorBytes, versions[^1].Content);
         }
 
         if (random.Chance(0.5))
-            ApplyLengths(long.MaxValue);
+            ApplyPendingLengths(long.MaxValue);
         ClearPending();
         _flushFailed = true;
     }
 
     /// <summary>Called when the process that had the file open has died. The cache drops the data that a failed flush did not write.</summary>
-    public void Reopen()
+    public void OnProcessDied()
     {
         OpenHandles = 0;
         ApplyWithheldWrite();
         if (!_flushFailed)
             return;
-        _visible = _durable.Clone();
+        _cachedContent = _durableContent.Clone();
         Length = _pendingLengths.Count > 0 ? _pendingLengths[^1].Length : _durableLength;
-        foreach ((long sector, List<SectorVersion> versions) in _pending)
-            _visible.Write(sector * SectorBytes, versions[^1].Content);
-        _visible.Truncate(Length);
+        foreach ((long sector, List<SectorVersion> versions) in _unflushedSectors)
+            _cachedContent.Write(sector * SectorBytes, versions[^1].Content);
+        _cachedContent.Truncate(Length);
         _flushFailed = false;
     }
 
@@ -151,12 +151,13 @@ internal sealed class SimulatedInode
     /// Returns the number of crash outcomes for each unflushed item. The length comes first, followed by each sector in order. Outcome n keeps the
     /// first n pending changes of its item.
     /// </summary>
-    public IEnumerable<int> CrashChoices() => _pending.Values.Select(versions => versions.Count + 1).Prepend(_pendingLengths.Count + 1);
+    public IEnumerable<int> CrashOutcomeCounts() =>
+        _unflushedSectors.Values.Select(versions => versions.Count + 1).Prepend(_pendingLengths.Count + 1);
 
-    /// <summary>Returns the file after a crash, given one outcome for each of <see cref="CrashChoices"/>.</summary>
-    public SimulatedInode AfterCrash(IEnumerator<int> choices)
+    /// <summary>Returns the file after a crash, given one outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
+    public SimulatedInode CopyAfterCrash(IEnumerator<int> choices)
     {
-        SparseBytes content = _durable.Clone();
+        SparseByteArray content = _durableContent.Clone();
         long length = _durableLength;
         foreach ((long _, long newLength) in _pendingLengths.Take(Next(choices)))
         {
@@ -165,7 +166,7 @@ internal sealed class SimulatedInode
             length = newLength;
         }
 
-        foreach ((long sector, List<SectorVersion> versions) in _pending)
+        foreach ((long sector, List<SectorVersion> versions) in _unflushedSectors)
         {
             int keptVersions = Next(choices);
             if (keptVersions > 0)
@@ -179,23 +180,23 @@ internal sealed class SimulatedInode
             length = Math.Max(length, withheld.Offset + withheld.Content.Length);
         }
         content.Truncate(length);
-        return new SimulatedInode(content, length, _unreadable);
+        return new SimulatedInode(content, length, _unreadableRanges);
     }
 
-    /// <summary>Draws a random outcome for each of <see cref="CrashChoices"/>.</summary>
-    public List<int> DrawChoices(CrashStyle style, SplittableRandom random)
+    /// <summary>Draws a random outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
+    public List<int> PickCrashOutcomes(CrashWriteLossMode lossMode, SplittableRandom random)
     {
-        long cutoff = style switch
+        long cutoff = lossMode switch
         {
-            CrashStyle.LoseAll => 0,
-            CrashStyle.KeepAll => long.MaxValue,
+            CrashWriteLossMode.LoseAll => 0,
+            CrashWriteLossMode.KeepAll => long.MaxValue,
             _ => random.Next(_sequence + 1),
         };
-        long lengthCutoff = style == CrashStyle.Scatter ? random.Next(_sequence + 1) : cutoff;
+        long lengthCutoff = lossMode == CrashWriteLossMode.KeepRandomSectors ? random.Next(_sequence + 1) : cutoff;
         List<int> choices = [_pendingLengths.Count(change => change.Sequence <= lengthCutoff)];
-        foreach (List<SectorVersion> versions in _pending.Values)
+        foreach (List<SectorVersion> versions in _unflushedSectors.Values)
         {
-            choices.Add(style == CrashStyle.Scatter
+            choices.Add(lossMode == CrashWriteLossMode.KeepRandomSectors
                 ? random.Next(versions.Count + 1)
                 : versions.Count(v => v.Sequence < cutoff || (v.Sequence == cutoff && random.Chance(0.5))));
         }
@@ -204,11 +205,11 @@ internal sealed class SimulatedInode
     }
 
     /// <summary>Makes reads of a range fail.</summary>
-    public void MakeUnreadable(long offset, long length) => _unreadable.Add((offset, length));
+    public void MakeUnreadable(long offset, long length) => _unreadableRanges.Add((offset, length));
 
     public bool IsUnreadable(long offset, long length)
     {
-        foreach ((long Offset, long Length) range in _unreadable)
+        foreach ((long Offset, long Length) range in _unreadableRanges)
         {
             if (range.Offset < offset + length && offset < range.Offset + range.Length)
                 return true;
@@ -217,11 +218,11 @@ internal sealed class SimulatedInode
     }
 
     /// <summary>Flips bits of a byte on the disk, in the cache and in all pending versions.</summary>
-    public void Flip(long offset, byte mask)
+    public void FlipBits(long offset, byte mask)
     {
-        FlipIn(_visible, offset, mask);
-        FlipIn(_durable, offset, mask);
-        if (_pending.TryGetValue(offset / SectorBytes, out List<SectorVersion>? versions))
+        FlipBitsIn(_cachedContent, offset, mask);
+        FlipBitsIn(_durableContent, offset, mask);
+        if (_unflushedSectors.TryGetValue(offset / SectorBytes, out List<SectorVersion>? versions))
         {
             foreach (SectorVersion version in versions)
                 version.Content[offset % SectorBytes] ^= mask;
@@ -234,7 +235,7 @@ internal sealed class SimulatedInode
         return choices.Current;
     }
 
-    private static void FlipIn(SparseBytes bytes, long offset, byte mask)
+    private static void FlipBitsIn(SparseByteArray bytes, long offset, byte mask)
     {
         Span<byte> buffer = stackalloc byte[1];
         bytes.Read(offset, buffer);
@@ -242,41 +243,41 @@ internal sealed class SimulatedInode
         bytes.Write(offset, buffer);
     }
 
-    private void RememberSectors(long first, long last)
+    private void RecordSectorVersions(long first, long last)
     {
         for (long sector = first; sector <= last; sector++)
         {
             if (!_spareSectors.TryPop(out byte[]? content))
                 content = new byte[SectorBytes];
-            _visible.Read(sector * SectorBytes, content);
-            if (!_pending.TryGetValue(sector, out List<SectorVersion>? versions))
-                _pending.Add(sector, versions = _spareLists.TryPop(out List<SectorVersion>? spare) ? spare : []);
+            _cachedContent.Read(sector * SectorBytes, content);
+            if (!_unflushedSectors.TryGetValue(sector, out List<SectorVersion>? versions))
+                _unflushedSectors.Add(sector, versions = _spareLists.TryPop(out List<SectorVersion>? spare) ? spare : []);
             versions.Add(new SectorVersion(_sequence, content));
         }
     }
 
-    private void ApplyLengths(long through)
+    private void ApplyPendingLengths(long through)
     {
         foreach ((long sequence, long length) in _pendingLengths)
         {
             if (sequence > through)
                 break;
             if (length < _durableLength)
-                _durable.Truncate(length);
+                _durableContent.Truncate(length);
             _durableLength = length;
         }
     }
 
     private void ClearPending()
     {
-        foreach (List<SectorVersion> versions in _pending.Values)
+        foreach (List<SectorVersion> versions in _unflushedSectors.Values)
         {
             foreach (SectorVersion version in versions)
                 _spareSectors.Push(version.Content);
             versions.Clear();
             _spareLists.Push(versions);
         }
-        _pending.Clear();
+        _unflushedSectors.Clear();
         _pendingLengths.Clear();
     }
 
@@ -284,14 +285,14 @@ internal sealed class SimulatedInode
 }
 
 /// <summary>Which of the unflushed writes a crash keeps.</summary>
-internal enum CrashStyle
+internal enum CrashWriteLossMode
 {
     LoseAll,
     KeepAll,
 
     /// <summary>Keeps all writes up to some point, and tears the write at that point.</summary>
-    Prefix,
+    KeepPrefix,
 
     /// <summary>Decides for each sector independently.</summary>
-    Scatter,
+    KeepRandomSectors,
 }

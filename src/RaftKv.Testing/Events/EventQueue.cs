@@ -4,22 +4,22 @@ namespace RaftKv.Testing.World;
 internal sealed class EventQueue
 {
     // A 4-ary heap is half as deep as a binary one, and siblings share a cache line.
-    private const int Branches = 4;
+    private const int HeapArity = 4;
 
-    private Entry[] _heap = new Entry[256];
+    private ScheduledEvent[] _heap = new ScheduledEvent[256];
     private long _sequence;
 
     public long NowMicros { get; private set; }
 
     public int Count { get; private set; }
 
-    public void After(long micros, Action action)
+    public void ScheduleAfter(long micros, Action action)
     {
         if (Count == _heap.Length)
             Array.Resize(ref _heap, Count * 2);
-        Entry entry = new(NowMicros + micros, _sequence++, action);
+        ScheduledEvent entry = new(NowMicros + micros, _sequence++, action);
         int index = Count++;
-        for (int parent; index > 0 && entry.IsBefore(_heap[parent = (index - 1) / Branches]); index = parent)
+        for (int parent; index > 0 && entry.IsBefore(_heap[parent = (index - 1) / HeapArity]); index = parent)
             _heap[index] = _heap[parent];
         _heap[index] = entry;
     }
@@ -29,23 +29,23 @@ internal sealed class EventQueue
     {
         if (Count == 0)
             return false;
-        Entry next = _heap[0];
-        Entry last = _heap[--Count];
+        ScheduledEvent next = _heap[0];
+        ScheduledEvent last = _heap[--Count];
         _heap[Count] = default;
         if (Count > 0)
             SiftDown(last);
-        NowMicros = next.Micros;
+        NowMicros = next.DueMicros;
         next.Callback();
         return true;
     }
 
-    private void SiftDown(Entry entry)
+    private void SiftDown(ScheduledEvent entry)
     {
         int index = 0;
-        while ((index * Branches) + 1 is var child && child < Count)
+        while ((index * HeapArity) + 1 is var child && child < Count)
         {
             int smallest = child;
-            for (int other = child + 1; other < Math.Min(child + Branches, Count); other++)
+            for (int other = child + 1; other < Math.Min(child + HeapArity, Count); other++)
             {
                 if (_heap[other].IsBefore(_heap[smallest]))
                     smallest = other;
@@ -58,12 +58,12 @@ internal sealed class EventQueue
         _heap[index] = entry;
     }
 
-    private readonly struct Entry(long micros, long sequence, Action action)
+    private readonly struct ScheduledEvent(long micros, long sequence, Action action)
     {
-        public readonly long Micros = micros;
+        public readonly long DueMicros = micros;
         public readonly Action Callback = action;
         private readonly long _sequence = sequence;
 
-        public bool IsBefore(in Entry other) => Micros < other.Micros || (Micros == other.Micros && _sequence < other._sequence);
+        public bool IsBefore(in ScheduledEvent other) => DueMicros < other.DueMicros || (DueMicros == other.DueMicros && _sequence < other._sequence);
     }
 }

@@ -10,12 +10,12 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
     private static readonly SynchronizationContext _enteredContext = new();
 
     // The same on every machine, so that a seed runs the same way everywhere.
-    public override int Processors => 2;
+    public override int ProcessorCount => 2;
 
     public override long TimestampFrequency => 1_000_000;
 
-    /// <summary>Whether the calling code is inside <see cref="Scheduler.Enter"/>, where production runs no application code.</summary>
-    public static bool IsEntered => SynchronizationContext.Current == _enteredContext;
+    /// <summary>Whether the calling code is inside <see cref="Scheduler.EnterContext"/>, where production runs no application code.</summary>
+    public static bool IsInSchedulerContext => SynchronizationContext.Current == _enteredContext;
 
     protected override SynchronizationContext Context => _enteredContext;
 
@@ -37,14 +37,15 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
         await job().InPlace();
     }
 
-    public override void Block(Task task, CancellationToken cancellationToken = default) => cancellationToken.ThrowIfCancellationRequested();
+    public override void BlockUntilCompleted(Task task, CancellationToken cancellationToken = default) =>
+        cancellationToken.ThrowIfCancellationRequested();
 
-    public override void Post(Action job) => After(TimeSpan.Zero, job);
+    public override void Post(Action job) => ScheduleAfter(TimeSpan.Zero, job);
 
     public override long NextRandom() => (long)random.NextUInt64();
 
     /// <summary>Schedules work after a delay on this clock.</summary>
-    protected abstract void After(TimeSpan delay, Action work);
+    protected abstract void ScheduleAfter(TimeSpan delay, Action work);
 
     private sealed class Timer(SimulatedScheduler clock, Action callback) : ITimer
     {
@@ -69,7 +70,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
             return ValueTask.CompletedTask;
         }
 
-        private void Schedule(TimeSpan dueTime, long generation) => clock.After(dueTime, () =>
+        private void Schedule(TimeSpan dueTime, long generation) => clock.ScheduleAfter(dueTime, () =>
         {
             if (_isDisposed || _generation != generation)
                 return;

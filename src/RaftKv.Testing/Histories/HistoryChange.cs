@@ -10,13 +10,14 @@ public sealed record HistoryChange(long Revision, string Key, string? Value)
 {
     /// <inheritdoc/>
     public override string ToString() => Value is null
-        ? $"{Revision}:del:{HistoryToken.Write(Key)}"
-        : $"{Revision}:put:{HistoryToken.Write(Key)}:{HistoryToken.Write(Value)}";
+        ? $"{Revision}:del:{HistoryTokenCodec.Encode(Key)}"
+        : $"{Revision}:put:{HistoryTokenCodec.Encode(Key)}:{HistoryTokenCodec.Encode(Value)}";
 
     internal static HistoryChange Parse(string word) => word.Split(':') switch
     {
-        [var revision, "put", var key, var value] => new HistoryChange(ParseNumber(revision), HistoryToken.Key(key), HistoryToken.Key(value)),
-        [var revision, "del", var key] => new HistoryChange(ParseNumber(revision), HistoryToken.Key(key), null),
+        [var revision, "put", var key, var value] => new HistoryChange(
+            ParseNumber(revision), HistoryTokenCodec.DecodeNonNull(key), HistoryTokenCodec.DecodeNonNull(value)),
+        [var revision, "del", var key] => new HistoryChange(ParseNumber(revision), HistoryTokenCodec.DecodeNonNull(key), null),
         _ => throw new FormatException($"'{word}' is not a valid change. Expected revision:put:key:value or revision:del:key."),
     };
 

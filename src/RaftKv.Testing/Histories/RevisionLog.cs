@@ -10,7 +10,7 @@ public sealed class RevisionLog
 {
     // Indexed from the lowest delivered revision. An element is null if no watch delivered its revision.
     private readonly DeliveredRevision?[] _revisions = [];
-    private readonly long _lowest;
+    private readonly long _lowestRevision;
 
     /// <summary>Gathers what the watches of a history delivered.</summary>
     public RevisionLog(History history)
@@ -19,12 +19,12 @@ public sealed class RevisionLog
         List<WatchDelivered> delivered = [.. history.Events.OfType<WatchDelivered>().Where(batch => batch.Changes.Count > 0)];
         if (delivered.Count > 0)
         {
-            _lowest = delivered.Min(batch => batch.Changes.Min(change => change.Revision));
-            _revisions = new DeliveredRevision?[delivered.Max(batch => batch.Changes.Max(change => change.Revision)) - _lowest + 1];
+            _lowestRevision = delivered.Min(batch => batch.Changes.Min(change => change.Revision));
+            _revisions = new DeliveredRevision?[delivered.Max(batch => batch.Changes.Max(change => change.Revision)) - _lowestRevision + 1];
         }
         foreach (WatchDelivered batch in delivered)
             AddBatch(batch);
-        Last = Math.Max(1, _lowest + _revisions.Length - 1);
+        Last = Math.Max(1, _lowestRevision + _revisions.Length - 1);
         First = Last;
         while (this[First - 1] is not null)
             First--;
@@ -44,8 +44,8 @@ public sealed class RevisionLog
     {
         get
         {
-            long index = revision - _lowest;
-            return index >= 0 && index < _revisions.Length && _revisions[index] is { } entry ? (entry.First.Actor, entry.Changes) : null;
+            long index = revision - _lowestRevision;
+            return index >= 0 && index < _revisions.Length && _revisions[index] is { } entry ? (entry.FirstDelivery.Actor, entry.Changes) : null;
         }
     }
 
@@ -57,16 +57,16 @@ public sealed class RevisionLog
     {
         foreach (HistoryChange change in batch.Changes)
         {
-            ref DeliveredRevision? entry = ref _revisions[change.Revision - _lowest];
+            ref DeliveredRevision? entry = ref _revisions[change.Revision - _lowestRevision];
             entry ??= new DeliveredRevision(batch);
-            if (entry.First == batch)
+            if (entry.FirstDelivery == batch)
                 entry.Changes.Add(change);
         }
     }
 
     private sealed class DeliveredRevision(WatchDelivered first)
     {
-        public WatchDelivered First => first;
+        public WatchDelivered FirstDelivery => first;
 
         public List<HistoryChange> Changes { get; } = new(1);
     }

@@ -35,20 +35,20 @@ public sealed class StoreAnswer(long revision, bool succeeded, IReadOnlyList<str
     }
 
     /// <summary>Formats the result of a get, which may be null.</summary>
-    public static string Value(string? value) => HistoryToken.Write(value);
+    public static string Value(string? value) => HistoryTokenCodec.Encode(value);
 
     /// <summary>Formats the result of a range.</summary>
     public static string Pairs(IEnumerable<KeyValuePair<string, string>> pairs)
     {
-        string text = string.Join(',', pairs.Select(pair => $"{HistoryToken.Write(pair.Key)}={HistoryToken.Write(pair.Value)}"));
-        return text.Length == 0 ? HistoryToken.Absent : text;
+        string text = string.Join(',', pairs.Select(pair => $"{HistoryTokenCodec.Encode(pair.Key)}={HistoryTokenCodec.Encode(pair.Value)}"));
+        return text.Length == 0 ? HistoryTokenCodec.NullToken : text;
     }
 
     /// <summary>Parses the result of a range.</summary>
     public static IReadOnlyList<KeyValuePair<string, string>> Pairs(string word)
     {
         ArgumentNullException.ThrowIfNull(word);
-        return word == HistoryToken.Absent
+        return word == HistoryTokenCodec.NullToken
             ? []
             : [.. word.Split(',').Select(StoreGuard.Parse).Select(pair => KeyValuePair.Create(pair.Key, pair.Value ?? ""))];
     }

@@ -31,18 +31,18 @@ public sealed record StoreStep(StoreStepKind Kind, string Key, string? Text = nu
     /// <inheritdoc/>
     public override string ToString() => Kind switch
     {
-        StoreStepKind.Put => $"put {HistoryToken.Write(Key)} {HistoryToken.Write(Text)}",
-        StoreStepKind.Delete => $"del {HistoryToken.Write(Key)}",
-        StoreStepKind.Get => $"get {HistoryToken.Write(Key)}",
-        _ => $"range {HistoryToken.Write(Key)} {HistoryToken.Write(Text)}",
+        StoreStepKind.Put => $"put {HistoryTokenCodec.Encode(Key)} {HistoryTokenCodec.Encode(Text)}",
+        StoreStepKind.Delete => $"del {HistoryTokenCodec.Encode(Key)}",
+        StoreStepKind.Get => $"get {HistoryTokenCodec.Encode(Key)}",
+        _ => $"range {HistoryTokenCodec.Encode(Key)} {HistoryTokenCodec.Encode(Text)}",
     };
 
     internal static StoreStep Parse(ReadOnlySpan<string> words) => words switch
     {
-        ["put", var key, var value] => new StoreStep(StoreStepKind.Put, HistoryToken.Key(key), HistoryToken.Key(value)),
-        ["del", var key] => new StoreStep(StoreStepKind.Delete, HistoryToken.Key(key)),
-        ["get", var key] => new StoreStep(StoreStepKind.Get, HistoryToken.Key(key)),
-        ["range", var key, var end] => new StoreStep(StoreStepKind.Range, HistoryToken.Key(key), HistoryToken.Key(end)),
+        ["put", var key, var value] => new StoreStep(StoreStepKind.Put, HistoryTokenCodec.DecodeNonNull(key), HistoryTokenCodec.DecodeNonNull(value)),
+        ["del", var key] => new StoreStep(StoreStepKind.Delete, HistoryTokenCodec.DecodeNonNull(key)),
+        ["get", var key] => new StoreStep(StoreStepKind.Get, HistoryTokenCodec.DecodeNonNull(key)),
+        ["range", var key, var end] => new StoreStep(StoreStepKind.Range, HistoryTokenCodec.DecodeNonNull(key), HistoryTokenCodec.DecodeNonNull(end)),
         _ => throw new FormatException($"'{string.Join(' ', words)}' is not a valid step. Expected put k v, del k, get k or range k end."),
     };
 }
@@ -53,9 +53,9 @@ public sealed record StoreStep(StoreStepKind Kind, string Key, string? Text = nu
 public sealed record StoreGuard(string Key, string? Value)
 {
     /// <inheritdoc/>
-    public override string ToString() => $"{HistoryToken.Write(Key)}={HistoryToken.Write(Value)}";
+    public override string ToString() => $"{HistoryTokenCodec.Encode(Key)}={HistoryTokenCodec.Encode(Value)}";
 
     internal static StoreGuard Parse(string word) => word.Split('=') is [var key, var value]
-        ? new StoreGuard(HistoryToken.Key(key), HistoryToken.Read(value))
+        ? new StoreGuard(HistoryTokenCodec.DecodeNonNull(key), HistoryTokenCodec.Decode(value))
         : throw new FormatException($"'{word}' is not a valid condition. Expected key=value or key=-.");
 }

@@ -9,27 +9,27 @@ namespace RaftKv.Testing.Logs;
 /// </summary>
 internal sealed class FileLogStoreHarness : LogStoreHarness
 {
-    private readonly Func<string, ILogStore> _open;
+    private readonly Func<string, ILogStore> _openStore;
     private readonly string _root;
-    private Dictionary<string, byte[]> _durable = [];
-    private int _boot;
+    private Dictionary<string, byte[]> _durableFiles = [];
+    private int _bootNumber;
 
     public FileLogStoreHarness(Func<string, ILogStore> open, string parent)
     {
-        (_open, _root) = (open, Path.Combine(Path.GetFullPath(parent), $"raftkv-log-{Path.GetRandomFileName()}"));
+        (_openStore, _root) = (open, Path.Combine(Path.GetFullPath(parent), $"raftkv-log-{Path.GetRandomFileName()}"));
         using IStorageDirectory root = OsDirectory.Open(_root);
         CutsPower = CanDetectDirtyPages(root);
     }
 
     public override bool CutsPower { get; }
 
-    private string Folder => Path.Combine(_root, $"{_boot}");
+    private string Folder => Path.Combine(_root, $"{_bootNumber}");
 
     public override ILogStore Open()
     {
         OsDirectory.Open(Folder).Dispose();
         CaptureDurableState();
-        ILogStore store = _open(Folder);
+        ILogStore store = _openStore(Folder);
         CaptureDurableState();
         return store;
     }
@@ -44,8 +44,8 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
     public override void Crash()
     {
         CaptureDurableState();
-        _boot++;
-        foreach ((string name, byte[] content) in _durable)
+        _bootNumber++;
+        foreach ((string name, byte[] content) in _durableFiles)
         {
             using IStorageDirectory folder = OsDirectory.Open(Path.GetDirectoryName(Path.Combine(Folder, name))!);
             using IStorageFile file = folder.Create(Path.GetFileName(name));
@@ -57,7 +57,7 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
     protected override void Dispose(bool disposing)
     {
         if (Directory.Exists(_root))
-            BusyFiles.DeleteDirectory(_root);
+            RetryingFileOperations.DeleteDirectory(_root);
         base.Dispose(disposing);
     }
 
@@ -65,35 +65,35 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
     private static bool CanDetectDirtyPages(IStorageDirectory directory)
     {
         using IStorageFile file = directory.Create("probe");
-        using SafeFileHandle handle = OsPageCache.Open(Path.Combine(directory.Path, "probe"));
+        using SafeFileHandle handle = OsPageCacheInspector.Open(Path.Combine(directory.Path, "probe"));
         for (int attempt = 0; attempt < 3; attempt++)
         {
             file.Write(0, [1]);
-            bool wasUnwritten = OsPageCache.IsUnwritten(handle, 0, 1);
+            bool wasDirty = OsPageCacheInspector.HasDirtyPages(handle, 0, 1);
             file.Flush();
-            if (wasUnwritten)
-                return !OsPageCache.IsUnwritten(handle, 0, 1);
+            if (wasDirty)
+                return !OsPageCacheInspector.HasDirtyPages(handle, 0, 1);
         }
         return false;
     }
 
-    private void CaptureDurableState() => _durable = Directory.GetFiles(Folder, "*", SearchOption.AllDirectories)
+    private void CaptureDurableState() => _durableFiles = Directory.GetFiles(Folder, "*", SearchOption.AllDirectories)
         .Select(path => Path.GetRelativePath(Folder, path))
-        .ToDictionary(name => name, name => ReadDurableContent(Path.Combine(Folder, name), _durable.GetValueOrDefault(name, [])));
+        .ToDictionary(name => name, name => ReadDurableContent(Path.Combine(Folder, name), _durableFiles.GetValueOrDefault(name, [])));
 
     private byte[] ReadDurableContent(string path, byte[] previous)
     {
-        using SafeFileHandle file = OsPageCache.Open(path);
+        using SafeFileHandle file = OsPageCacheInspector.Open(path);
         byte[] content = new byte[RandomAccess.GetLength(file)];
         for (int offset = 0, read = 1; offset < content.Length && read > 0; offset += read)
             read = RandomAccess.Read(file, content.AsSpan(offset), offset);
-        if (!CutsPower || !OsPageCache.IsUnwritten(file, 0, content.Length))
+        if (!CutsPower || !OsPageCacheInspector.HasDirtyPages(file, 0, content.Length))
             return content;
         int length = Math.Min(previous.Length, content.Length);
         for (int offset = 0; offset < content.Length; offset += Environment.SystemPageSize)
         {
             Span<byte> page = content.AsSpan(offset, Math.Min(Environment.SystemPageSize, content.Length - offset));
-            if (!OsPageCache.IsUnwritten(file, offset, page.Length))
+            if (!OsPageCacheInspector.HasDirtyPages(file, offset, page.Length))
             {
                 length = Math.Max(length, offset + page.Length);
                 continue;

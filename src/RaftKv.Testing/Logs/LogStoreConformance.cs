@@ -9,12 +9,12 @@ namespace RaftKv.Testing.Logs;
 /// </summary>
 public static class LogStoreConformance
 {
-    private const int StepsMax = 100;
+    private const int FlushStepsMax = 100;
 
     private static readonly long[] Groups = [0, 1, 1L << 32, 1L << 62, long.MaxValue - 1, long.MaxValue];
 
     // Each case returns false if the harness could not simulate everything that the case needs.
-    private static readonly SortedList<string, Func<ModelComparison, LogStoreHarness, bool>> Cases = new(StringComparer.Ordinal)
+    private static readonly SortedList<string, Func<LogStoreModelTester, LogStoreHarness, bool>> Cases = new(StringComparer.Ordinal)
     {
         ["A_group_has_the_last_hard_state_or_none"] = WithoutPowerCuts(TestHardStates),
         ["Entries_of_all_sizes_are_read_as_they_were_appended"] = WithoutPowerCuts(TestEntrySizes),
@@ -47,11 +47,11 @@ public static class LogStoreConformance
         ArgumentNullException.ThrowIfNull(harness);
         using (harness)
         {
-            if (!Cases.TryGetValue(name, out Func<ModelComparison, LogStoreHarness, bool>? run))
+            if (!Cases.TryGetValue(name, out Func<LogStoreModelTester, LogStoreHarness, bool>? run))
                 throw new ArgumentException($"There is no case {name}; use one of the test case names in {nameof(Names)}.", nameof(name));
             try
             {
-                using ModelComparison model = new(harness);
+                using LogStoreModelTester model = new(harness);
                 return run(model, harness);
             }
             catch (Exception e) when (e is not LogStoreFaultException)
@@ -61,16 +61,16 @@ public static class LogStoreConformance
         }
     }
 
-    private static Func<ModelComparison, LogStoreHarness, bool> WithoutPowerCuts(Action<ModelComparison> run) => (model, _) =>
+    private static Func<LogStoreModelTester, LogStoreHarness, bool> WithoutPowerCuts(Action<LogStoreModelTester> run) => (model, _) =>
     {
         run(model);
         return true;
     };
 
-    private static Func<ModelComparison, LogStoreHarness, bool> WithPowerCuts(Action<ModelComparison> run) =>
+    private static Func<LogStoreModelTester, LogStoreHarness, bool> WithPowerCuts(Action<LogStoreModelTester> run) =>
         (model, harness) => WithoutPowerCuts(run)(model, harness) && harness.CutsPower;
 
-    private static void TestHardStates(ModelComparison model)
+    private static void TestHardStates(LogStoreModelTester model)
     {
         if (Groups.Any(group => model.Store.ReadHardState(group) is not null))
             throw new LogStoreFaultException("The log store returned a hard state although none was written; it must return null.", null);
@@ -83,7 +83,7 @@ public static class LogStoreConformance
         model.Reopen();
     }
 
-    private static void TestEntrySizes(ModelComparison model)
+    private static void TestEntrySizes(LogStoreModelTester model)
     {
         foreach (int bytes in (int[])[1, 13, 4096, 70_000, 3_000_000, 13])
             model.Append(0, 1, bytes);
@@ -93,7 +93,7 @@ public static class LogStoreConformance
         model.Reopen();
     }
 
-    private static void TestRangeReads(ModelComparison model)
+    private static void TestRangeReads(LogStoreModelTester model)
     {
         // These ranges of indexes detect a store that sorts indexes as text or as little-endian bytes.
         model.Append(0, 1100, 20);
@@ -107,7 +107,7 @@ public static class LogStoreConformance
         }
     }
 
-    private static void TestGroupIsolation(ModelComparison model)
+    private static void TestGroupIsolation(LogStoreModelTester model)
     {
         foreach (long group in Groups)
         {
@@ -124,7 +124,7 @@ public static class LogStoreConformance
         model.Reopen();
     }
 
-    private static void TestTruncation(ModelComparison model)
+    private static void TestTruncation(LogStoreModelTester model)
     {
         model.Append(0, 20);
         model.Flush();
@@ -139,7 +139,7 @@ public static class LogStoreConformance
         }
     }
 
-    private static void TestRelease(ModelComparison model)
+    private static void TestRelease(LogStoreModelTester model)
     {
         model.Append(0, 20);
         model.Flush();
@@ -158,7 +158,7 @@ public static class LogStoreConformance
         model.Reopen();
     }
 
-    private static void TestChangeOrder(ModelComparison model)
+    private static void TestChangeOrder(LogStoreModelTester model)
     {
         model.Append(0, 10);
         model.WriteHardState(0);
@@ -172,7 +172,7 @@ public static class LogStoreConformance
         model.Reopen();
     }
 
-    private static void TestThreadHandoff(ModelComparison model)
+    private static void TestThreadHandoff(LogStoreModelTester model)
     {
         foreach (Action step in (Action[])[() => ReplaceLastEntry(model), model.FlushAndCompare, () =>
             ReplaceLastEntry(model), model.FlushAndCompare, model.Reopen])
@@ -196,17 +196,17 @@ public static class LogStoreConformance
     }
 
     // Each kind is tested alone. For example, a vote is written without entries, and must be just as durable.
-    private static Action[] EachKindOfChange(ModelComparison model) =>
+    private static Action[] EachKindOfChange(LogStoreModelTester model) =>
     [
         () => model.Append(0, 4),
         () => model.WriteHardState(0),
-        () => model.Truncate(0, model.Last(0)),
-        () => model.Release(0, model.First(0)),
+        () => model.Truncate(0, model.LastIndex(0)),
+        () => model.Release(0, model.FirstIndex(0)),
         () => ReplaceLastEntry(model),
         () => model.Append(0, 3, 1_000_000),
     ];
 
-    private static void TestDurability(ModelComparison model)
+    private static void TestDurability(LogStoreModelTester model)
     {
         for (int round = 0; round < 2; round++)
         {
@@ -222,7 +222,7 @@ public static class LogStoreConformance
         }
     }
 
-    private static void TestUnflushed(ModelComparison model, Action restart)
+    private static void TestUnflushed(LogStoreModelTester model, Action restart)
     {
         foreach (Action change in EachKindOfChange(model))
         {
@@ -235,13 +235,13 @@ public static class LogStoreConformance
         model.FlushAndCompare();
     }
 
-    private static bool TestAtomicity(ModelComparison model)
+    private static bool TestAtomicity(LogStoreModelTester model)
     {
         bool wasStopped = false;
         for (int round = 0; round < 8 && (round == 0 || wasStopped); round++)
         {
             bool hasMoreSteps = true;
-            for (int step = 0; hasMoreSteps && step < StepsMax; step++)
+            for (int step = 0; hasMoreSteps && step < FlushStepsMax; step++)
             {
                 ReplaceLastEntry(model);
                 wasStopped |= hasMoreSteps = model.CrashInFlush(step);
@@ -250,7 +250,7 @@ public static class LogStoreConformance
         return wasStopped;
     }
 
-    private static void TestRandomChanges(ModelComparison model)
+    private static void TestRandomChanges(LogStoreModelTester model)
     {
         for (int round = 0; round < 120; round++)
         {
@@ -267,18 +267,18 @@ public static class LogStoreConformance
     }
 
     // The changes that a follower makes when a new leader replaces its last entry.
-    private static void ReplaceLastEntry(ModelComparison model)
+    private static void ReplaceLastEntry(LogStoreModelTester model)
     {
-        if (model.Last(0) >= model.First(0))
-            model.Truncate(0, model.Last(0));
+        if (model.LastIndex(0) >= model.FirstIndex(0))
+            model.Truncate(0, model.LastIndex(0));
         model.Append(0, 5, 700);
         model.WriteHardState(0);
         model.WriteHardState(1);
     }
 
-    private static void ChangeAtRandom(ModelComparison model, long group)
+    private static void ChangeAtRandom(LogStoreModelTester model, long group)
     {
-        (long first, long count) = (model.First(group), model.Last(group) + 1 - model.First(group));
+        (long first, long count) = (model.FirstIndex(group), model.LastIndex(group) + 1 - model.FirstIndex(group));
         switch (model.Random.Next(8))
         {
             case 0 when count > 0:

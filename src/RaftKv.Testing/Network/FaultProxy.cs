@@ -10,7 +10,7 @@ namespace RaftKv.Testing.Network;
 /// </summary>
 public sealed class FaultProxy : IAsyncDisposable
 {
-    private const int PieceBytes = 16 * 1024;
+    private const int ChunkBytes = 16 * 1024;
 
     private readonly EndPoint _target;
     private readonly TimeProvider _time;
@@ -20,9 +20,9 @@ public sealed class FaultProxy : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly List<Socket> _openSockets = [];
     private readonly List<Task> _tasks = [];
-    private TaskCompletionSource _changed = NewSignal();
+    private TaskCompletionSource _faultsChanged = NewSignal();
     private ProxyFaults _faults = ProxyFaults.None;
-    private long _damaged;
+    private long _damagedChunkCount;
     private long _forwardedBytes;
 
     /// <summary>Begins to listen on a port of 127.0.0.1 that the system chooses.</summary>
@@ -57,14 +57,14 @@ public sealed class FaultProxy : IAsyncDisposable
             lock (_lock)
             {
                 _faults = value;
-                (changed, _changed) = (_changed, NewSignal());
+                (changed, _faultsChanged) = (_faultsChanged, NewSignal());
             }
             changed.SetResult();
         }
     }
 
     /// <summary>The number of chunks that were corrupted or dropped.</summary>
-    public long Damaged => Interlocked.Read(ref _damaged);
+    public long Damaged => Interlocked.Read(ref _damagedChunkCount);
 
     /// <summary>The number of bytes forwarded, in both directions.</summary>
     public long PassedBytes => Interlocked.Read(ref _forwardedBytes);
@@ -144,24 +144,24 @@ public sealed class FaultProxy : IAsyncDisposable
         }
     }
 
-    private async Task ForwardAsync(Socket from, Socket to, Func<ProxyFaults, bool> stalls)
+    private async Task ForwardAsync(Socket from, Socket to, Func<ProxyFaults, bool> isStalled)
     {
         try
         {
-            byte[] piece = new byte[PieceBytes];
+            byte[] chunk = new byte[ChunkBytes];
             while (true)
             {
-                int count = await from.ReceiveAsync(piece, SocketFlags.None, _stopping.Token).ConfigureAwait(false);
+                int count = await from.ReceiveAsync(chunk, SocketFlags.None, _stopping.Token).ConfigureAwait(false);
                 if (count == 0)
                     return;
-                ProxyFaults faults = await WaitWhileStalledAsync(stalls).ConfigureAwait(false);
+                ProxyFaults faults = await WaitWhileStalledAsync(isStalled).ConfigureAwait(false);
                 if (faults.Delay > TimeSpan.Zero)
                     await Task.Delay(faults.Delay, _time, _stopping.Token).ConfigureAwait(false);
-                if (CorruptOrDrop(piece.AsSpan(0, count), faults))
+                if (CorruptOrDrop(chunk.AsSpan(0, count), faults))
                     continue;
                 Interlocked.Add(ref _forwardedBytes, count);
                 for (int sent = 0; sent < count;)
-                    sent += await to.SendAsync(piece.AsMemory(sent, count - sent), SocketFlags.None, _stopping.Token).ConfigureAwait(false);
+                    sent += await to.SendAsync(chunk.AsMemory(sent, count - sent), SocketFlags.None, _stopping.Token).ConfigureAwait(false);
             }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException or OperationCanceledException)
@@ -170,34 +170,34 @@ public sealed class FaultProxy : IAsyncDisposable
         }
     }
 
-    private async Task<ProxyFaults> WaitWhileStalledAsync(Func<ProxyFaults, bool> stalls)
+    private async Task<ProxyFaults> WaitWhileStalledAsync(Func<ProxyFaults, bool> isStalled)
     {
         while (true)
         {
             ProxyFaults faults;
             Task changed;
             lock (_lock)
-                (faults, changed) = (_faults, _changed.Task);
-            if (!stalls(faults))
+                (faults, changed) = (_faults, _faultsChanged.Task);
+            if (!isStalled(faults))
                 return faults;
             await changed.WaitAsync(_stopping.Token).ConfigureAwait(false);
         }
     }
 
     // May corrupt the chunk. Returns true if the chunk must be dropped.
-    private bool CorruptOrDrop(Span<byte> piece, ProxyFaults faults)
+    private bool CorruptOrDrop(Span<byte> chunk, ProxyFaults faults)
     {
         lock (_lock)
         {
             if (_random.Chance(faults.DropChance))
             {
-                _damaged++;
+                _damagedChunkCount++;
                 return true;
             }
             if (!_random.Chance(faults.DamageChance))
                 return false;
-            _damaged++;
-            piece[_random.Next(piece.Length)] ^= (byte)(1 << _random.Next(8));
+            _damagedChunkCount++;
+            chunk[_random.Next(chunk.Length)] ^= (byte)(1 << _random.Next(8));
             return false;
         }
     }

@@ -51,7 +51,7 @@ public abstract class MachineWorkload<TMachine> : Workload
 
     /// <inheritdoc/>
     public sealed override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
-        ActAsync(new SimulatedClient<TMachine>(client, node, random) { Trust = TrackTrust });
+        ActAsync(new SimulatedClient<TMachine>(client, node, random) { CreateTrustTracker = CreateTrustTracker });
 
     /// <summary>
     /// Runs a client action. If your actions are mostly reads, override it to write, because members compare their states only while there are
@@ -59,7 +59,7 @@ public abstract class MachineWorkload<TMachine> : Workload
     /// </summary>
     /// <inheritdoc/>
     public override Task WriteAsync(SimulatedNode node) =>
-        ActAsync(new SimulatedClient<TMachine>("waker", node, new SplittableRandom((ulong)NowMicros)) { Trust = TrackTrust });
+        ActAsync(new SimulatedClient<TMachine>("waker", node, new SplittableRandom((ulong)NowMicros)) { CreateTrustTracker = CreateTrustTracker });
 
     /// <inheritdoc/>
     public sealed override void Check(SimulatedNode node)
@@ -70,7 +70,7 @@ public abstract class MachineWorkload<TMachine> : Workload
 
     /// <inheritdoc/>
     public sealed override Task<bool> ProbeAsync(SimulatedNode node) =>
-        new SimulatedClient<TMachine>("probe", node, new SplittableRandom(0)) { Trust = TrackTrust }.ReadAsync(Check);
+        new SimulatedClient<TMachine>("probe", node, new SplittableRandom(0)) { CreateTrustTracker = CreateTrustTracker }.ReadAsync(Check);
 
     /// <inheritdoc/>
     public sealed override string Fingerprint(SimulatedNode node)

@@ -48,11 +48,13 @@ public sealed class Scenario
     /// <summary>The optional features and limits that are enabled. The text form is <c>layers</c> with the sum of the flags.</summary>
     internal StoreFeatures StoreFeatures { get; set; }
 
-    /// <inheritdoc cref="SimulatedClusterOptions.ExtraGroups"/>
-    internal int ExtraGroups { get; set; }
+    /// <inheritdoc cref="SimulatedClusterOptions.ExtraGroupCount"/>
+    internal int ExtraGroupCount { get; set; }
 
-    /// <summary>Whether <see cref="ProgressCheck"/> runs. The faults must then leave a quorum unaffected. As text it is <c>progress 1</c>.</summary>
-    internal bool DemandsProgress { get; set; }
+    /// <summary>
+    /// Whether <see cref="ProgressChecker"/> runs. The faults must then leave a quorum unaffected. As text it is <c>progress 1</c>.
+    /// </summary>
+    internal bool RequiresProgress { get; set; }
 
     /// <summary>The longest time that a <c>flush</c> step makes a flush take.</summary>
     internal long FlushMicrosMax => _flushMicrosMax ??= Steps.Select(step => step.Words.Split(' '))
@@ -70,8 +72,8 @@ public sealed class Scenario
         Seed = Seed,
         Members = Members,
         StoreFeatures = StoreFeatures,
-        ExtraGroups = ExtraGroups,
-        DemandsProgress = DemandsProgress,
+        ExtraGroupCount = ExtraGroupCount,
+        RequiresProgress = RequiresProgress,
         RunMicros = runMicros,
         Build = Build,
         AttestationTicks = AttestationTicks,
@@ -87,11 +89,11 @@ public sealed class Scenario
         text.Append(CultureInfo.InvariantCulture, $"{Header}\nseed {Seed}\nmembers {Members}\nrun {RunMicros}\n");
         if (Build != SimulatedBuilds.First)
             text.Append(CultureInfo.InvariantCulture, $"build {Build}\n");
-        if (ExtraGroups > 0)
-            text.Append(CultureInfo.InvariantCulture, $"groups {ExtraGroups}\n");
+        if (ExtraGroupCount > 0)
+            text.Append(CultureInfo.InvariantCulture, $"groups {ExtraGroupCount}\n");
         if (StoreFeatures != StoreFeatures.None)
             text.Append(CultureInfo.InvariantCulture, $"layers {(int)StoreFeatures}\n");
-        if (DemandsProgress)
+        if (RequiresProgress)
             text.Append("progress 1\n");
         if (AttestationTicks > 0)
             text.Append(CultureInfo.InvariantCulture, $"attests {AttestationTicks}\n");
@@ -132,21 +134,23 @@ public sealed class Scenario
         }
         return new Scenario
         {
-            Seed = Setting<ulong>(settings, "seed"),
-            Members = Setting<int>(settings, "members"),
-            StoreFeatures = settings.ContainsKey("layers") ? (StoreFeatures)Setting<int>(settings, "layers") : StoreFeatures.None,
-            ExtraGroups = settings.ContainsKey("groups") ? Setting<int>(settings, "groups") : 0,
-            DemandsProgress = settings.ContainsKey("progress") && Setting<int>(settings, "progress") != 0,
-            RunMicros = Setting<long>(settings, "run"),
-            Build = settings.ContainsKey("build") ? Setting<int>(settings, "build") : SimulatedBuilds.First,
-            AttestationTicks = settings.ContainsKey("attests") ? Setting<int>(settings, "attests") : 0,
-            HoldsFormat = settings.ContainsKey("holds") && Setting<int>(settings, "holds") != 0,
-            EntryWindowBytes = settings.ContainsKey("window") ? Setting<long>(settings, "window") : SimulatedClusterOptions.DefaultEntryWindowBytes,
+            Seed = ParseSetting<ulong>(settings, "seed"),
+            Members = ParseSetting<int>(settings, "members"),
+            StoreFeatures = settings.ContainsKey("layers") ? (StoreFeatures)ParseSetting<int>(settings, "layers") : StoreFeatures.None,
+            ExtraGroupCount = settings.ContainsKey("groups") ? ParseSetting<int>(settings, "groups") : 0,
+            RequiresProgress = settings.ContainsKey("progress") && ParseSetting<int>(settings, "progress") != 0,
+            RunMicros = ParseSetting<long>(settings, "run"),
+            Build = settings.ContainsKey("build") ? ParseSetting<int>(settings, "build") : SimulatedBuilds.First,
+            AttestationTicks = settings.ContainsKey("attests") ? ParseSetting<int>(settings, "attests") : 0,
+            HoldsFormat = settings.ContainsKey("holds") && ParseSetting<int>(settings, "holds") != 0,
+            EntryWindowBytes = settings.ContainsKey("window")
+                ? ParseSetting<long>(settings, "window")
+                : SimulatedClusterOptions.DefaultEntryWindowBytes,
             Steps = [.. steps.OrderBy(step => step.AtMicros)],
         };
     }
 
-    private static T Setting<T>(Dictionary<string, string> settings, string name)
+    private static T ParseSetting<T>(Dictionary<string, string> settings, string name)
         where T : IParsable<T> =>
         settings.TryGetValue(name, out string? text) && T.TryParse(text, CultureInfo.InvariantCulture, out T? value)
             ? value

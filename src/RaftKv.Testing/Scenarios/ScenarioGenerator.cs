@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Scenarios;
 internal static class ScenarioGenerator
 {
     // Twice the mean duration of a fault. The final healing ends the faults that are still active.
-    private const double RepairSeconds = 2.0;
+    private const double FaultDurationScaleSeconds = 2.0;
 
     // The mean time between two members in a rolling upgrade.
     private const double UpgradeIntervalSeconds = 0.7;
@@ -15,7 +15,7 @@ internal static class ScenarioGenerator
     /// <summary>
     /// The faults that can be generated, by the first word of their steps. <see cref="SwarmOptions.HoldsFormat"/> adds <c>activate</c>.
     /// </summary>
-    public static IReadOnlyList<string> Faults { get; } =
+    public static IReadOnlyList<string> FaultNames { get; } =
     [
         "clock", "clog", "come", "copy", "crash", "cut", "demote", "distort", "downgrade", "fill", "flushfails", "flushpower", "hang",
         "installpower", "isolate", "jump", "kill", "leave", "loses", "logloses", "logrot", "logstrays", "memory", "part", "pause", "power",
@@ -28,24 +28,24 @@ internal static class ScenarioGenerator
         "replace", "rot", "strays", "wipe",
     };
 
-    public static Scenario Draw(ulong seed, Workload workload) =>
-        (workload.ChecksProgress ? ProgressScenarios.Draw(seed, workload) : null)
-        ?? workload.Extend(Draw(seed, workload, SwarmOptions.Generate(new SplittableRandom(seed).Fork("swarm"))));
+    public static Scenario Generate(ulong seed, Workload workload) =>
+        (workload.ChecksProgress ? ProgressScenarioGenerator.TryGenerate(seed, workload) : null)
+        ?? workload.ExtendScenario(Generate(seed, workload, SwarmOptions.Generate(new SplittableRandom(seed).Fork("swarm"))));
 
-    public static Scenario Draw(ulong seed, Workload workload, SwarmOptions swarm)
+    public static Scenario Generate(ulong seed, Workload workload, SwarmOptions swarm)
     {
         SplittableRandom random = new(seed);
         List<ScenarioStep> steps = [.. workload.Prologue(swarm.Members).Select(words => new ScenarioStep(0, $"do {words}"))];
-        SplittableRandom actions = random.Fork("actions");
+        SplittableRandom actionRandom = random.Fork("actions");
         double meanMicros = 1_000_000 / swarm.ActionsPerSecond;
-        for (long at = 1, number = 1; at < swarm.RunMicros; at += RandomDelay(actions, meanMicros), number++)
-            steps.Add(new ScenarioStep(at, $"do {workload.Draw(actions, swarm.Members, number)}"));
+        for (long atMicros = 1, number = 1; atMicros < swarm.RunMicros; atMicros += RandomDelay(actionRandom, meanMicros), number++)
+            steps.Add(new ScenarioStep(atMicros, $"do {workload.Draw(actionRandom, swarm.Members, number)}"));
         foreach ((string fault, double perSecond) in swarm.FaultsPerSecond)
         {
-            SplittableRandom faults = random.Fork(fault);
-            long at = RandomDelay(faults, 1_000_000 / perSecond);
-            for (; at < swarm.RunMicros; at += RandomDelay(faults, 1_000_000 / perSecond))
-                steps.AddRange(FaultSteps(fault, at, swarm.Members, faults));
+            SplittableRandom faultRandom = random.Fork(fault);
+            long atMicros = RandomDelay(faultRandom, 1_000_000 / perSecond);
+            for (; atMicros < swarm.RunMicros; atMicros += RandomDelay(faultRandom, 1_000_000 / perSecond))
+                steps.AddRange(FaultSteps(fault, atMicros, swarm.Members, faultRandom));
         }
         return new Scenario
         {
@@ -63,18 +63,18 @@ internal static class ScenarioGenerator
     private static long RandomDelay(SplittableRandom random, double meanMicros) =>
         1 + (long)(-Math.Log(1 - random.NextDouble()) * meanMicros);
 
-    private static IEnumerable<ScenarioStep> FaultSteps(string fault, long at, int members, SplittableRandom random)
+    private static IEnumerable<ScenarioStep> FaultSteps(string fault, long atMicros, int members, SplittableRandom random)
     {
         if (fault == "rollout")
         {
-            foreach (ScenarioStep step in RollOut(at, members, random))
+            foreach (ScenarioStep step in RollingUpgradeSteps(atMicros, members, random))
                 yield return step;
             yield break;
         }
-        // The faults in OfAll can also hit the first member that was added later.
+        // The faults in FaultsForAddedMembers can also hit the first member that was added later.
         int member = 1 + random.Next(members + (FaultsForAddedMembers.Contains(fault) ? 1 : 0));
         int other = 1 + random.Next(members);
-        yield return new ScenarioStep(at, fault switch
+        yield return new ScenarioStep(atMicros, fault switch
         {
             "clock" => Format($"clock {member} {50 + random.Next(150)}"),
             "clog" or "cut" or "refuse" or "reject" => Format($"{fault} {member} {other}"),
@@ -90,10 +90,10 @@ internal static class ScenarioGenerator
             "weather" => NetworkFaultStep(random),
             _ => Format($"{fault} {member}"),
         });
-        foreach (string end in RecoverySteps(fault, member))
+        foreach (string recoveryStep in RecoverySteps(fault, member))
         {
-            at += RandomDelay(random, RepairSeconds * 500_000);
-            yield return new ScenarioStep(at, end);
+            atMicros += RandomDelay(random, FaultDurationScaleSeconds * 500_000);
+            yield return new ScenarioStep(atMicros, recoveryStep);
         }
     }
 
@@ -118,11 +118,11 @@ internal static class ScenarioGenerator
     };
 
     // Upgrades the members one at a time, beginning with a random one.
-    private static IEnumerable<ScenarioStep> RollOut(long at, int members, SplittableRandom random)
+    private static IEnumerable<ScenarioStep> RollingUpgradeSteps(long atMicros, int members, SplittableRandom random)
     {
         int first = random.Next(members);
-        for (int i = 0; i < members; i++, at += RandomDelay(random, UpgradeIntervalSeconds * 1_000_000))
-            yield return new ScenarioStep(at, Format($"upgrade {1 + ((first + i) % members)}"));
+        for (int i = 0; i < members; i++, atMicros += RandomDelay(random, UpgradeIntervalSeconds * 1_000_000))
+            yield return new ScenarioStep(atMicros, Format($"upgrade {1 + ((first + i) % members)}"));
     }
 
     private static string NetworkFaultStep(SplittableRandom random) => random.Chance(0.3)

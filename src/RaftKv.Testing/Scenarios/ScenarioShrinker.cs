@@ -9,25 +9,25 @@ namespace RaftKv.Testing.Scenarios;
 internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
 {
     /// <summary>The number of scenarios that were tried.</summary>
-    public int Runs { get; private set; }
+    public int RunCount { get; private set; }
 
     public Scenario Shrink(Scenario scenario)
     {
         List<ScenarioStep> steps = [.. scenario.Steps];
         bool isShorter = true;
-        while (isShorter && Runs < runsMax)
+        while (isShorter && RunCount < runsMax)
         {
             isShorter = false;
-            for (int size = Math.Max(1, steps.Count / 2); size >= 1 && Runs < runsMax; size /= 2)
+            for (int size = Math.Max(1, steps.Count / 2); size >= 1 && RunCount < runsMax; size /= 2)
                 isShorter |= TryRemoveSteps(scenario, steps, size);
         }
-        return Trim(scenario.With(steps));
+        return TrimDuration(scenario.With(steps));
     }
 
     private bool TryRemoveSteps(Scenario scenario, List<ScenarioStep> steps, int size)
     {
         bool isShorter = false;
-        for (int start = Math.Max(0, steps.Count - size); start >= 0 && Runs < runsMax;)
+        for (int start = Math.Max(0, steps.Count - size); start >= 0 && RunCount < runsMax;)
         {
             int count = Math.Min(size, steps.Count - start);
             List<ScenarioStep> candidate = [.. steps[..start], .. steps[(start + count)..]];
@@ -42,16 +42,16 @@ internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
     }
 
     // The time between the last step and the healing is often irrelevant, so try without it.
-    private Scenario Trim(Scenario scenario)
+    private Scenario TrimDuration(Scenario scenario)
     {
-        long last = scenario.Steps.Count == 0 ? 0 : scenario.Steps[^1].AtMicros + 1;
-        Scenario shorter = scenario.With(last, scenario.Steps);
-        return Runs < runsMax && Fails(shorter) ? shorter : scenario;
+        long endMicros = scenario.Steps.Count == 0 ? 0 : scenario.Steps[^1].AtMicros + 1;
+        Scenario shorter = scenario.With(endMicros, scenario.Steps);
+        return RunCount < runsMax && Fails(shorter) ? shorter : scenario;
     }
 
     private bool Fails(Scenario scenario)
     {
-        Runs++;
+        RunCount++;
         return fails(scenario);
     }
 }

@@ -12,11 +12,11 @@ namespace RaftKv.Testing.Scenarios;
 public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, SplittableRandom random)
     where TMachine : class, IStateMachine
 {
-    private readonly IRaftNode _requests = node.Requests!;
+    private readonly IRaftNode _raftNode = node.Requests!;
 
     /// <summary>Starts tracking whether the member's responses can be trusted.</summary>
     /// <value>Default null: the member is always trusted.</value>
-    internal Func<SimulatedNode, StateTrust>? Trust { get; init; }
+    internal Func<SimulatedNode, ResponseTrustTracker>? CreateTrustTracker { get; init; }
 
     /// <summary>The client's name, which is the same in all of its actions.</summary>
     public string Name => name;
@@ -30,7 +30,7 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
     {
         try
         {
-            return (await _requests.ProposeAsync(command).ConfigureAwait(false)).Payload;
+            return (await _raftNode.ProposeAsync(command).ConfigureAwait(false)).Payload;
         }
         catch (RaftKvException)
         {
@@ -43,16 +43,16 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
     public async Task<bool> ReadAsync(Action<TMachine> read)
     {
         ArgumentNullException.ThrowIfNull(read);
-        StateTrust? trust = Trust?.Invoke(node);
+        ResponseTrustTracker? trust = CreateTrustTracker?.Invoke(node);
         try
         {
-            await _requests.ReadBarrierAsync().ConfigureAwait(false);
+            await _raftNode.ReadBarrierAsync().ConfigureAwait(false);
         }
         catch (RaftKvException)
         {
             return false;
         }
-        if (node.Machine is not TMachine machine || !ReferenceEquals(_requests, node.Requests))
+        if (node.Machine is not TMachine machine || !ReferenceEquals(_raftNode, node.Requests))
             return false;
         trust?.OnResponse();
         if (trust is { IsTrusted: false })

@@ -20,13 +20,13 @@ public sealed class Simulation(Func<Workload> workload)
     internal Func<ulong, Scenario>? Generator { get; init; }
 
     /// <summary>The scenario of a seed.</summary>
-    public Scenario Scenario(ulong seed) => Generator?.Invoke(seed) ?? ScenarioGenerator.Draw(seed, workload());
+    public Scenario Scenario(ulong seed) => Generator?.Invoke(seed) ?? ScenarioGenerator.Generate(seed, workload());
 
     /// <summary>Generates the scenario of a seed with the given options instead of random ones.</summary>
     public Scenario Scenario(ulong seed, SwarmOptions swarm)
     {
         ArgumentNullException.ThrowIfNull(swarm);
-        return ScenarioGenerator.Draw(seed, workload(), swarm);
+        return ScenarioGenerator.Generate(seed, workload(), swarm);
     }
 
     /// <summary>Runs a seed.</summary>
@@ -40,7 +40,7 @@ public sealed class Simulation(Func<Workload> workload)
     public ScenarioResult Run(Scenario scenario, Action<string>? traceLine = null)
     {
         ArgumentNullException.ThrowIfNull(scenario);
-        using ScenarioRun run = new(scenario, workload(), traceLine);
+        using ScenarioRunner run = new(scenario, workload(), traceLine);
         return run.Execute();
     }
 

@@ -10,7 +10,7 @@ internal enum StoreFeatures
     FewSessions = 1,
 
     /// <summary>The memory budget allows one large response for each batch, and requests time out early.</summary>
-    TightBudget = 2,
+    TightMemoryBudget = 2,
 
     /// <summary><see cref="KeyValueStoreOptions.HistoryBytesMax"/> is a few kilobytes.</summary>
     BoundedHistory = 4,

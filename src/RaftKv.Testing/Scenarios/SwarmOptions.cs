@@ -43,7 +43,7 @@ public sealed class SwarmOptions
     {
         ArgumentNullException.ThrowIfNull(random);
         SortedDictionary<string, double> faults = new(StringComparer.Ordinal);
-        foreach (string fault in ScenarioGenerator.Faults)
+        foreach (string fault in ScenarioGenerator.FaultNames)
         {
             double draw = random.NextDouble();
             if (draw < 0.45)

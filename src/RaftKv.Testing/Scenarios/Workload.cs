@@ -12,15 +12,15 @@ namespace RaftKv.Testing.Scenarios;
 /// </remarks>
 public abstract class Workload
 {
-    private ScenarioRun? _run;
+    private ScenarioRunner? _runner;
 
     /// <summary>The members, in ascending order of ID.</summary>
     protected IReadOnlyList<SimulatedNode> Nodes =>
-        Run.Cluster.Nodes is [.., { IsWitness: true }] all ? [.. all.SkipLast(1)] : Run.Cluster.Nodes;
+        Runner.Cluster.Nodes is [.., { IsWitness: true }] all ? [.. all.SkipLast(1)] : Runner.Cluster.Nodes;
 
     /// <summary>Virtual time since the run began.</summary>
     /// <value>Microseconds.</value>
-    protected long NowMicros => Run.Cluster.NowMicros;
+    protected long NowMicros => Runner.Cluster.NowMicros;
 
     /// <summary>The oldest command format that the state machine supports, like <see cref="RaftNodeOptions.FormatMin"/> in production.</summary>
     /// <value>1 to 65,535; default 1.</value>
@@ -31,7 +31,7 @@ public abstract class Workload
     /// <remarks>Scenarios upgrade members from the oldest format to the newest. <see cref="Command.Format"/> is always within this range.</remarks>
     protected virtual int FormatMax => FormatMin;
 
-    private ScenarioRun Run => _run ?? throw new InvalidOperationException("The workload was used before a simulation run started it.");
+    private ScenarioRunner Runner => _runner ?? throw new InvalidOperationException("The workload was used before a simulation run started it.");
 
     /// <summary>Opens a member's machine in its directory; called at every start of the member.</summary>
     public abstract IStateMachine Open(NodeId member, IStorageDirectory directory);
@@ -83,34 +83,34 @@ public abstract class Workload
     public virtual bool IsUndecided { get; protected set; }
 
     /// <summary>Whether a member's stored state was damaged. The member may then reject reads, but must never return wrong data.</summary>
-    protected bool IsDamaged(SimulatedNode node) => Run.IsDamaged(node);
+    protected bool IsDamaged(SimulatedNode node) => Runner.IsDamaged(node);
 
     /// <summary>Starts tracking whether a member's responses can be trusted.</summary>
-    internal StateTrust TrackTrust(SimulatedNode node) => Run.TrackTrust(node);
+    internal ResponseTrustTracker CreateTrustTracker(SimulatedNode node) => Runner.CreateTrustTracker(node);
 
     /// <summary>Lets virtual time pass.</summary>
     /// <param name="micros">Microseconds.</param>
-    protected Task DelayAsync(long micros) => Run.DelayAsync(micros);
+    protected Task DelayAsync(long micros) => Runner.DelayAsync(micros);
 
     /// <summary>The cluster of the run.</summary>
-    internal SimulatedCluster Cluster => Run.Cluster;
+    internal SimulatedCluster Cluster => Runner.Cluster;
 
     /// <summary>Fails the run if a task that nobody awaits throws.</summary>
-    internal void FailRunOnError(Task task) => _ = Run.GuardAsync(task);
+    internal void FailRunOnError(Task task) => _ = Runner.FailRunOnErrorAsync(task);
 
     /// <summary>
-    /// Whether some seeds use <see cref="ProgressScenarios"/>. The workload must then support the actions <c>bulk</c> and <c>verify</c>.
+    /// Whether some seeds use <see cref="ProgressScenarioGenerator"/>. The workload must then support the actions <c>bulk</c> and <c>verify</c>.
     /// </summary>
     internal virtual bool ChecksProgress => false;
 
-    /// <inheritdoc cref="ScenarioRun.SlowDiskTimeoutMicros"/>
-    internal long SlowDiskTimeoutMicros => Run.SlowDiskTimeoutMicros;
+    /// <inheritdoc cref="ScenarioRunner.SlowDiskTimeoutMicros"/>
+    internal long SlowDiskTimeoutMicros => Runner.SlowDiskTimeoutMicros;
 
-    /// <inheritdoc cref="ProgressCheck.DamageFound"/>
-    internal void DamageFound(SimulatedNode node, Func<bool> isRepaired) => Run.DamageFound(node, isRepaired);
+    /// <inheritdoc cref="ProgressChecker.OnDamageFound"/>
+    internal void OnDamageFound(SimulatedNode node, Func<bool> isRepaired) => Runner.OnDamageFound(node, isRepaired);
 
     /// <summary>Adds steps to a generated scenario.</summary>
-    internal virtual Scenario Extend(Scenario scenario) => scenario;
+    internal virtual Scenario ExtendScenario(Scenario scenario) => scenario;
 
     /// <summary>Lets the workload observe the cluster, at a fixed interval and after every fault.</summary>
     /// <param name="fault">The step that has just run, or null.</param>
@@ -128,16 +128,16 @@ public abstract class Workload
     internal string? WaitingFor { get; set; }
 
     /// <inheritdoc cref="Scenario.StoreFeatures"/>
-    internal StoreFeatures StoreFeatures => Run.StoreFeatures;
+    internal StoreFeatures StoreFeatures => Runner.StoreFeatures;
 
     /// <summary>Whether any member's state has been silently corrupted in this run.</summary>
-    internal bool HasEverDiverged => Run.HasEverDiverged;
+    internal bool HasEverDiverged => Runner.HasEverDiverged;
 
     /// <summary>The length of a tick on an accurate clock.</summary>
-    internal long TickMicros => Run.Cluster.Options.TickMicros;
+    internal long TickMicros => Runner.Cluster.Options.TickMicros;
 
     /// <summary>Returns the log formats that a build supports.</summary>
-    internal LogFormatRange Formats(int build) => SimulatedBuilds.Formats(build, FormatMin, FormatMax);
+    internal LogFormatRange FormatsOfBuild(int build) => SimulatedBuilds.Formats(build, FormatMin, FormatMax);
 
-    internal void Attach(ScenarioRun run) => _run = run;
+    internal void Attach(ScenarioRunner run) => _runner = run;
 }

@@ -10,5 +10,5 @@ internal sealed class ClientScheduler(KeyValueWorkload workload, SplittableRando
 
     public override long GetTimestamp() => workload.Now;
 
-    protected override void After(TimeSpan delay, Action work) => workload.Cluster.Events.After((long)delay.TotalMicroseconds, work);
+    protected override void ScheduleAfter(TimeSpan delay, Action work) => workload.Cluster.Events.ScheduleAfter((long)delay.TotalMicroseconds, work);
 }

@@ -11,7 +11,7 @@ namespace RaftKv.Testing.Stores;
 /// A client that puts a key with a <see cref="PutOptions.TimeToLive"/>. No member may delete the key until that time has passed since the write,
 /// however long the call was delayed. At the end of the run, the key must be gone.
 /// </summary>
-internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, long millis)
+internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, long ttlMillis)
 {
     /// <summary>The prefix of these keys.</summary>
     public const string Prefix = "~expiring/";
@@ -24,7 +24,7 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
     private readonly byte[] _key = KeyRange.Bytes(Prefix + name);
 
     // The last time at which no member had the key, and the revision that wrote it.
-    private long _absentAt = workload.Now;
+    private long _keyLastAbsentAt = workload.Now;
     private long? _revision;
 
     // Leases expire by the leader's clock, so scale by the fastest clock. The check is suspended if a leader has diverged, because it may expire any
@@ -33,7 +33,7 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
     private bool _isCheckSuspended;
 
     /// <summary>Adds these clients to half of the random scenarios. They come in bursts, so that they share leases.</summary>
-    public static Scenario Extend(Scenario scenario)
+    public static Scenario AddExpirySteps(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("expiring");
         if (random.Chance(0.5))
@@ -41,11 +41,11 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
         List<ScenarioStep> steps = [.. scenario.Steps];
         for (long at = random.Next(1_000_000L); at < scenario.RunMicros; at += 1 + random.Next(1_500_000L))
         {
-            (int member, int millis) = (1 + random.Next(scenario.Members), 1 + random.Next(3000));
+            (int member, int ttlMillis) = (1 + random.Next(scenario.Members), 1 + random.Next(3000));
             for (int remaining = random.Next(3); remaining >= 0 && at < scenario.RunMicros; remaining--, at += 1 + random.Next(200_000L))
             {
-                millis = random.Chance(0.3) ? 1 + random.Next(3000) : millis;
-                steps.Add(new ScenarioStep(at, FormattableString.Invariant($"do e{steps.Count} {member} expire {steps.Count} {millis}")));
+                ttlMillis = random.Chance(0.3) ? 1 + random.Next(3000) : ttlMillis;
+                steps.Add(new ScenarioStep(at, FormattableString.Invariant($"do e{steps.Count} {member} expire {steps.Count} {ttlMillis}")));
             }
         }
         return scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
@@ -56,45 +56,45 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
         if (!node.IsWorking)
             return;
         (KeyValueStore store, long start) = (workload.Store(node), workload.Now);
-        PutOptions options = new() { TimeToLive = TimeSpan.FromMilliseconds(millis) };
+        PutOptions options = new() { TimeToLive = TimeSpan.FromMilliseconds(ttlMillis) };
         Transaction inner = Transaction.When(Compare.Version(Prefix + name).Greater(0)).Else(Operation.Put(Prefix + name, "", options));
-        Task written = random.Chance(0.5)
+        Task putTask = random.Chance(0.5)
             ? store.PutAsync(Prefix + name, "", options).AsTask()
             : store.TransactAsync(Transaction.Always(Operation.Nested(inner))).AsTask();
-        for (Task finished = KeyValueWorkload.WaitOrExitAsync(written, node); !finished.IsCompleted;)
+        for (Task finished = KeyValueWorkload.WaitForTaskOrProcessExitAsync(putTask, node); !finished.IsCompleted;)
         {
-            _ = FindDeletion();
+            _ = FindMemberThatDeletedKey();
             await Task.WhenAny(finished, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
         }
-        _ = FindDeletion();
-        if (written.Exception?.GetBaseException() is { } error && !_isCheckSuspended
+        _ = FindMemberThatDeletedKey();
+        if (putTask.Exception?.GetBaseException() is { } error && !_isCheckSuspended
             && error is not (ObjectDisposedException or RaftKvException { Error: not RaftKvError.LeaseNotFound }))
         {
             throw new SimulationException($"The put of {Prefix}{name} was refused: {error}");
         }
-        bool isRenewed = written.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.Store(node) == store
-            && store.Status.Fault is null && workload.Now - _absentAt < RenewalMicrosMax && workload.Now < start + Lifetime;
+        bool isRenewed = putTask.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.Store(node) == store
+            && store.Status.Fault is null && workload.Now - _keyLastAbsentAt < RenewalMicrosMax && workload.Now < start + LifetimeMicros;
         // The write has happened, even if the only member that applied it crashes, and the others lag.
-        long absentAt = _absentAt;
-        while (isRenewed && !_isCheckSuspended && workload.Now < absentAt + Lifetime)
+        long absentAt = _keyLastAbsentAt;
+        while (isRenewed && !_isCheckSuspended && workload.Now < absentAt + LifetimeMicros)
         {
-            if (FindDeletion() is { } member && !_isCheckSuspended && workload.Now < absentAt + Lifetime)
-                throw new SimulationException($"Member {member} deleted {Prefix}{name} before its time to live of {millis} ms had passed.");
+            if (FindMemberThatDeletedKey() is { } member && !_isCheckSuspended && workload.Now < absentAt + LifetimeMicros)
+                throw new SimulationException($"Member {member} deleted {Prefix}{name} before its time to live of {ttlMillis} ms had passed.");
             await workload.PauseAsync(PollMicros).ConfigureAwait(false);
         }
     }
 
-    private long Lifetime => (long)(millis * 1000 * _clockScale);
+    private long LifetimeMicros => (long)(ttlMillis * 1000 * _clockScale);
 
     // Returns a member that has applied the write and no longer has the key.
-    private NodeId? FindDeletion()
+    private NodeId? FindMemberThatDeletedKey()
     {
-        _clockScale = Math.Min(_clockScale, workload.FastestClock);
+        _clockScale = Math.Min(_clockScale, workload.FastestClockScale);
         // Suspend the check if a majority of the wall clocks has jumped, because a new leader mistakes that for downtime. The number of voters
         // changes during a run, and can be one.
-        int jumped = workload.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0);
+        int jumpedClockCount = workload.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0);
         int? voters = workload.Cluster.Leader?.Requests!.Status.Raft.Configuration.Voters.Length;
-        _isCheckSuspended |= !workload.AreAllTrusted || 2 * jumped > voters;
+        _isCheckSuspended |= !workload.AreAllMembersTrusted || 2 * jumpedClockCount > voters;
         foreach (SimulatedNode node in workload.TrustedMembers())
         {
             try
@@ -112,8 +112,8 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
             }
         }
         // Advance the time only if all members were read. A damaged member is not read, but it may have applied the write and responded.
-        if (_revision is null && workload.AreAllReadable)
-            _absentAt = workload.Now;
+        if (_revision is null && workload.AreAllMembersReadable)
+            _keyLastAbsentAt = workload.Now;
         return null;
     }
 }

@@ -4,7 +4,7 @@ namespace RaftKv.Testing.Stores;
 internal interface ILockHolder
 {
     /// <summary>The fencing token, which is greater for each later holder.</summary>
-    long Token { get; }
+    long FencingToken { get; }
 
     /// <summary>Whether the client may currently assume that it holds the lock.</summary>
     bool HoldsLock { get; }

@@ -19,14 +19,14 @@ namespace RaftKv.Testing.Stores;
 /// </summary>
 public sealed class KeyValueWorkload : Workload
 {
-    private const string Accounts = "bank/";
-    private const string AfterAccounts = "bank0";
-    private const string Counters = "count/";
-    private const string Locks = "lock/";
-    private const string Fenced = "fenced/";
+    private const string AccountPrefix = "bank/";
+    private const string AccountRangeEnd = "bank0";
+    private const string CounterPrefix = "count/";
+    private const string LockPrefix = "lock/";
+    private const string FencedKeyPrefix = "fenced/";
     private const long RetryMicros = 100_000;
-    private const long LockMicros = 40_000;
-    private const int FencedWrites = 3;
+    private const long LockStepDelayMicrosMax = 40_000;
+    private const int FencedWritesPerLock = 3;
     private const long PollMicros = 150_000;
 
     // A checkpoint about every dozen writes lets crashes interrupt them. Without a reserve, pages are reused sooner, which exposes bugs in their
@@ -43,15 +43,15 @@ public sealed class KeyValueWorkload : Workload
     };
 
     private readonly SortedDictionary<NodeId, (IRaftNode Requests, KeyValueStore Store)> _stores = [];
-    private readonly SortedDictionary<string, string?> _lastSeen = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, string?> _lastSeenValues = new(StringComparer.Ordinal);
     private readonly List<StoreWatcher> _watchers = [];
     private readonly List<LongLivedRead> _views = [];
-    private readonly Dictionary<string, ILockHolder> _holders = [];
+    private readonly Dictionary<string, ILockHolder> _lockHolders = [];
     private readonly SplittableRandom _random = new(0x7761746368);
     private long _lastRevision = 1;
-    private long _compacted;
-    private BackupRun? _backups;
-    private Task? _finishing;
+    private long _requestedCompactRevision;
+    private BackupWorkload? _backups;
+    private Task? _finishTask;
 
     /// <inheritdoc/>
     public override bool IsUndecided { get; protected set; }
@@ -64,28 +64,28 @@ public sealed class KeyValueWorkload : Workload
 
     internal override bool ChecksProgress => true;
 
-    internal override bool IsFinishing => _finishing is { IsCompleted: false };
+    internal override bool IsFinishing => _finishTask is { IsCompleted: false };
 
-    internal IStoreApplication? Application { get; set; }
+    internal IApplicationWorkload? Application { get; set; }
 
     private bool HasHistoryBound => StoreFeatures.HasFlag(StoreFeatures.BoundedHistory);
 
     // Near its quota, a store may drop all of a history that has the default bound. One value that fills it is also most of a small bound.
     private bool HasQuota => Application?.StoreBytesMax > 0;
 
-    private OutcomeWorkload Outcomes => field ??= new OutcomeWorkload(this);
+    private WriteOutcomeWorkload OutcomeWorkload => field ??= new WriteOutcomeWorkload(this);
 
-    private ErasureRun Erasures => field ??= new ErasureRun(this);
+    private ErasureWorkload ErasureWorkload => field ??= new ErasureWorkload(this);
 
     // The newest revision that a client has asked to compact, or that an erasure has compacted.
-    private long Compacted => Math.Max(_compacted, Erasures.Revision);
+    private long CompactRevisionMax => Math.Max(_requestedCompactRevision, ErasureWorkload.ErasedRevision);
 
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
         new KeyValueStateMachine(directory, member.Value % 2 == 0 ? LargeStoreOptions : StoreOptions, wakesWatchesInline: true)
         {
             SessionsMax = StoreFeatureSetup.SessionsMax(StoreFeatures),
-            CleanupSteps = member.Value % 3 == 0 ? 64 : 4,
+            CleanupStepsPerRound = member.Value % 3 == 0 ? 64 : 4,
         };
 
     /// <inheritdoc/>
@@ -104,13 +104,13 @@ public sealed class KeyValueWorkload : Workload
     }
 
     /// <inheritdoc/>
-    public override IEnumerable<string> Prologue(int members) => StoreActions.Prologue(members);
+    public override IEnumerable<string> Prologue(int members) => StoreActionGenerator.InitialActions(members);
 
     /// <inheritdoc/>
     public override string Draw(SplittableRandom random, int members, long number)
     {
         ArgumentNullException.ThrowIfNull(random);
-        return StoreActions.Draw(random, members, number);
+        return StoreActionGenerator.GenerateAction(random, members, number);
     }
 
     /// <inheritdoc/>
@@ -120,34 +120,35 @@ public sealed class KeyValueWorkload : Workload
         ArgumentNullException.ThrowIfNull(random);
         return words.Split(' ') switch
         {
-            ["watch", var pause] => Watch(client, pause).FollowAsync(node),
+            ["watch", var pause] => AddWatcher(client, pause).WatchForeverAsync(node),
             ["backup", .. var step] => BackupAsync(step, node, random),
             ["app", .. var step] when Application is not null => Application.ActAsync(step, node, random),
             ["open"] => OpenAccountsAsync(client, node),
-            ["outcome", var kind, var number] => Outcomes.ActAsync(client, node, kind, ParseLong(number), random),
+            ["outcome", var kind, var number] => OutcomeWorkload.ActAsync(client, node, kind, ParseLong(number), random),
             ["put", var key, var value] => CallAsync(client, node, $"put {key} {value}"),
             ["del", var key] => CallAsync(client, node, $"del {key}"),
             ["get", var key] => CallAsync(client, node, $"get {key}"),
             ["stale", var key] => CallAsync(client, node, $"stale get {key}"),
-            ["look", var key] => CallAsync(client, node, $"txn {LastSeenGuard(key)} ? get {key} : get pair/{key} ; get {key}"),
-            ["audit"] => CallAsync(client, node, $"{(random.Chance(0.3) ? "stale " : "")}range {Accounts} {AfterAccounts}"),
-            ["past", var back] => CallAsync(client, node, $"@{PastRevision(back)} range a z"),
-            ["swap", var key, var value] => CallAsync(client, node, $"txn {LastSeenGuard(key)} ? put {key} {value} : get {key}"),
+            ["look", var key] => CallAsync(client, node, $"txn {LastSeenValueCondition(key)} ? get {key} : get pair/{key} ; get {key}"),
+            ["audit"] => CallAsync(client, node, $"{(random.Chance(0.3) ? "stale " : "")}range {AccountPrefix} {AccountRangeEnd}"),
+            ["past", var revisionsBack] => CallAsync(client, node, $"@{PastRevision(revisionsBack)} range a z"),
+            ["swap", var key, var value] => CallAsync(client, node, $"txn {LastSeenValueCondition(key)} ? put {key} {value} : get {key}"),
             ["both", var key, var value] => CallAsync(
-                client, node, $"txn {LastSeenGuard(key)} ? get {key} ; put {key} {value} ; put pair/{key} {value} : del pair/{key}"),
-            ["transfer", var from, var to, var amount] => TransferAsync(client, node, from, to, ParseLong(amount)),
-            ["count", var counter] => CountAsync(client, node, counter),
-            ["lease", var id, var millis] => new LeaseHolder(this, ParseLong(id), ParseLong(millis)).HoldAsync(node, random),
+                client, node, $"txn {LastSeenValueCondition(key)} ? get {key} ; put {key} {value} ; put pair/{key} {value} : del pair/{key}"),
+            ["transfer", var from, var to, var amount] => TransferFundsAsync(client, node, from, to, ParseLong(amount)),
+            ["count", var counter] => IncrementCounterAsync(client, node, counter),
+            ["lease", var id, var millis] => new LeaseHolder(this, ParseLong(id), ParseLong(millis)).GrantAndRenewAsync(node, random),
             ["expire", var name, var millis] => new ExpiringKeyClient(this, name, ParseLong(millis)).PutAsync(node, random),
-            ["mutex", var name, var id, var millis] => new LeaseLock(this, name, ParseLong(id), ParseLong(millis)).HoldAsync(node, random),
+            ["mutex", var name, var id, var millis] =>
+                new LeaseLockClient(this, name, ParseLong(id), ParseLong(millis)).AcquireAndReleaseAsync(node, random),
             ["handle", var name, var millis] => LockHandleClient.ContendAsync(
                 this, name, [node, NextMember(node), NextMember(NextMember(node))], ParseLong(millis), random),
             ["lock", var name, var token] => LockAsync(client, node, name, token, random),
-            ["compact", var back] => CompactAsync(node, PastRevision(back)),
-            ["secret", var marker, var padding] => Erasures.WriteSecretAsync(client, node, marker, ParseLong(padding)),
-            ["erase"] => Erasures.EraseAsync(node),
+            ["compact", var revisionsBack] => CompactAsync(node, PastRevision(revisionsBack)),
+            ["secret", var marker, var padding] => ErasureWorkload.WriteSecretAsync(client, node, marker, ParseLong(padding)),
+            ["erase"] => ErasureWorkload.EraseAsync(node),
             // The condition never holds, so the log grows and the store does not.
-            ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {Incompressible(random, ParseLong(bytes))} :"),
+            ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {IncompressibleText(random, ParseLong(bytes))} :"),
             ["verify"] => VerifyAsync(node),
             ["hold", var millis] => KeepViewOpenAsync(node, NowMicros + (1000 * ParseLong(millis))),
             _ => throw new FormatException($"'{words}' is not a valid client action."),
@@ -170,13 +171,14 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     public override bool IsSettled()
     {
-        if (_finishing is null && Application is not null)
-            FailRunOnError(_finishing = Application.FinishAsync());
-        if (_finishing is { IsCompletedSuccessfully: false })
+        if (_finishTask is null && Application is not null)
+            FailRunOnError(_finishTask = Application.FinishAsync());
+        if (_finishTask is { IsCompletedSuccessfully: false })
             return false;
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        WaitingFor = !Erasures.IsSettled() ? "an erasure"
-            : _watchers.Find(watcher => watcher.NextRevision != revision + 1) is { } behind ? $"a watch that expects revision {behind.NextRevision}"
+        WaitingFor = !ErasureWorkload.IsSettled() ? "an erasure"
+            : _watchers.Find(watcher => watcher.NextRevision != revision + 1) is { } laggingWatcher
+                ? $"a watch that expects revision {laggingWatcher.NextRevision}"
             : !HaveLeasesExpired() ? "leases to expire"
             : _backups?.IsFullySaved() == false ? "a backup"
             : !TrustedMembers().All(node => StoreFeatureSetup.IsHistoryBounded(Machine(node).Store, StoreFeatures)) ? "a compaction"
@@ -195,24 +197,25 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     public override IReadOnlyList<string> Judge()
     {
-        List<string> violations = [.. Erasures.FindViolations()];
+        List<string> violations = [.. ErasureWorkload.FindViolations()];
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
             Record(CaptureState(node));
-            violations.AddRange([.. FindLeftoverKeys(node, LeaseLock.Prefix), .. FindLeftoverKeys(node, ExpiringKeyClient.Prefix)]);
-            violations.AddRange(Outcomes.FindViolations(Machine(node).Store));
+            violations.AddRange([.. FindLeftoverKeys(node, LeaseLockClient.Prefix), .. FindLeftoverKeys(node, ExpiringKeyClient.Prefix)]);
+            violations.AddRange(OutcomeWorkload.FindViolations(Machine(node).Store));
             if (!HasEverDiverged && !HasQuota)
-                violations.AddRange(StoreFeatureSetup.CheckHistory(Machine(node).Store, Compacted));
+                violations.AddRange(StoreFeatureSetup.CheckHistory(Machine(node).Store, CompactRevisionMax));
             violations.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
-        const long Total = StoreActions.Accounts * StoreActions.OpeningBalance;
-        IHistoryChecker[] extraCheckers = [new TransferSum(Accounts, Total), new CounterTotal(Counters), new LockSafety(Locks, Fenced)];
-        IReadOnlyList<IHistoryChecker> all = HistoryCheckers.All;
-        IReadOnlyList<string> found = HistoryCheckers.Check(History, [.. all, .. extraCheckers]);
-        IsUndecided = all.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
-        if (violations.Count + found.Count == 0)
+        const long Total = StoreActionGenerator.AccountCount * StoreActionGenerator.OpeningBalance;
+        IHistoryChecker[] extraCheckers =
+            [new TransferSum(AccountPrefix, Total), new CounterTotal(CounterPrefix), new LockSafety(LockPrefix, FencedKeyPrefix)];
+        IReadOnlyList<IHistoryChecker> standardCheckers = HistoryCheckers.All;
+        IReadOnlyList<string> historyViolations = HistoryCheckers.Check(History, [.. standardCheckers, .. extraCheckers]);
+        IsUndecided = standardCheckers.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
+        if (violations.Count + historyViolations.Count == 0)
             _backups?.Verify();
-        return [.. violations, .. found];
+        return [.. violations, .. historyViolations];
     }
 
     /// <inheritdoc/>
@@ -221,11 +224,12 @@ public sealed class KeyValueWorkload : Workload
         // The leader serves the leases and saves the backups. Any member can become the leader, so each needs an open store.
         if (node is { IsWorking: true })
             _ = Store(node);
-        _backups?.UpdateTrust();
+        _backups?.UpdateObjectIntegrity();
     }
 
-    internal override Scenario Extend(Scenario scenario) =>
-        ErasureRun.Extend(ExpiringKeyClient.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario))));
+    internal override Scenario ExtendScenario(Scenario scenario) =>
+        ErasureWorkload.AddErasureSteps(
+            ExpiringKeyClient.AddExpirySteps(WriteOutcomeStepGenerator.AddOutcomeSteps(BackupWorkload.AddBackupSteps(scenario))));
 
     internal override void Poll(string? fault) => Application?.Poll(fault);
 
@@ -235,9 +239,9 @@ public sealed class KeyValueWorkload : Workload
         KeyValueStore store = Store(node);
         TimeSpan timeout = TimeSpan.FromSeconds(1);
         await (Application?.StopAsync(node) ?? Task.CompletedTask).ConfigureAwait(false);
-        await Task.WhenAll(store.SnapshotObjectsAsync(), ((Leases.StoreLeases)store.Leases).SaveTimesAsync(timeout))
+        await Task.WhenAll(store.SnapshotObjectsAsync(), ((Leases.StoreLeases)store.Leases).SaveDeadlinesAsync(timeout))
             .ConfigureAwait(false);
-        await (store.Backups?.SaveLastAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
+        await (store.Backups?.SaveFinalBackupAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
     }
 
     internal void Record(Func<long, HistoryEvent> createEvent) => History.Add(createEvent(NowMicros));
@@ -247,34 +251,35 @@ public sealed class KeyValueWorkload : Workload
     internal long Now => NowMicros;
 
     /// <summary>The length of a second on the fastest member's clock, in real seconds.</summary>
-    internal double FastestClock => Nodes.Min(node => node.Conditions.TickMicros) / (double)TickMicros;
+    internal double FastestClockScale => Nodes.Min(node => node.Conditions.TickMicros) / (double)TickMicros;
 
     /// <summary>Whether every member's state is trusted.</summary>
-    internal bool AreAllTrusted => Nodes.All(node => TrackTrust(node).IsTrusted);
+    internal bool AreAllMembersTrusted => Nodes.All(node => CreateTrustTracker(node).IsTrusted);
 
     /// <summary>Whether no running member has damaged files.</summary>
-    internal bool AreAllReadable => !Nodes.Any(node => node.IsWorking && IsDamaged(node));
+    internal bool AreAllMembersReadable => !Nodes.Any(node => node.IsWorking && IsDamaged(node));
 
     /// <summary>Returns the working members whose state is trusted.</summary>
-    internal IEnumerable<SimulatedNode> TrustedMembers() => Nodes.Where(node => node.IsWorking && !IsDamaged(node) && TrackTrust(node).IsTrusted);
+    internal IEnumerable<SimulatedNode> TrustedMembers() =>
+        Nodes.Where(node => node.IsWorking && !IsDamaged(node) && CreateTrustTracker(node).IsTrusted);
 
     /// <summary>Records that a client has acquired a lock, and checks mutual exclusion and the order of fencing tokens.</summary>
     internal void RecordLockAcquired(string name, ILockHolder holder)
     {
-        if (_holders.TryGetValue(name, out ILockHolder? previous))
+        if (_lockHolders.TryGetValue(name, out ILockHolder? previous))
         {
             if (previous.HoldsLock)
             {
                 throw new SimulationException(
-                    $"Lock {name} has two holders: the previous holder, with token {previous.Token}, may still consider the lock held.");
+                    $"Lock {name} has two holders: the previous holder, with token {previous.FencingToken}, may still consider the lock held.");
             }
-            if (holder.Token <= previous.Token)
+            if (holder.FencingToken <= previous.FencingToken)
             {
                 throw new SimulationException(
-                    $"Fencing tokens of lock {name} must increase, but token {holder.Token} follows token {previous.Token}.");
+                    $"Fencing tokens of lock {name} must increase, but token {holder.FencingToken} follows token {previous.FencingToken}.");
             }
         }
-        _holders[name] = holder;
+        _lockHolders[name] = holder;
     }
 
     internal long Draw(long max) => 1 + _random.Next(max);
@@ -287,30 +292,31 @@ public sealed class KeyValueWorkload : Workload
     {
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) cached) && cached.Requests == node.Requests)
             return cached.Store;
-        KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Options(node, _backups?.Site.Target.Keys.ForNextProcess()));
+        KeyValueStore store = KeyValueStore.Over(
+            node.Requests!, Machine(node), CreateStoreOptions(node, _backups?.Environment.Target.Keys.ForNextProcess()));
         StoreFeatureSetup.LimitResponses(Machine(node), StoreFeatures);
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
 
     // The small watch cache holds only some of the events that a watch has missed.
-    private KeyValueStoreOptions Options(SimulatedNode node, (string? Current, string? Previous)? keys) => new()
+    private KeyValueStoreOptions CreateStoreOptions(SimulatedNode node, (string? Current, string? Previous)? keys) => new()
     {
         RequestTimeout = StoreFeatureSetup.RequestTimeout(StoreFeatures, SlowDiskTimeoutMicros),
         HistoryBytesMax = HasHistoryBound ? StoreFeatureSetup.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         StoreBytesMax = Application?.StoreBytesMax ?? 0,
-        Backup = _backups?.Site.Options(node),
+        Backup = _backups?.Environment.CreateOptions(node),
         BackupEncryptionKey = keys?.Current,
         PreviousBackupEncryptionKey = keys?.Previous,
-        TimeProvider = _backups?.Site.Clock(node) ?? TimeProvider.System,
+        TimeProvider = _backups?.Environment.CreateClock(node) ?? TimeProvider.System,
         LeaseTimeProvider = node.Requests!.Time,
     };
 
     private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
     {
-        if (step is ["on", var streams, .. var keys])
-            _backups = new BackupRun(this, canSeek: streams == "seeks", keys.FirstOrDefault(), StoreFeatureSetup.SessionsMax(StoreFeatures));
+        if (step is ["on", var streamMode, .. var keys])
+            _backups = new BackupWorkload(this, canSeek: streamMode == "seeks", keys.FirstOrDefault(), StoreFeatureSetup.SessionsMax(StoreFeatures));
         else
             _backups?.RunAction(step, node, Store(node), random);
         return Task.CompletedTask;
@@ -323,14 +329,14 @@ public sealed class KeyValueWorkload : Workload
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
             _ = Store(node);
-            haveExpired &= !LeaseHolder.HasAny(Machine(node).Store);
+            haveExpired &= !LeaseHolder.HasAnyLease(Machine(node).Store);
         }
         return haveExpired;
     }
 
     private static KeyValueStateMachine Machine(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
 
-    private static string Incompressible(SplittableRandom random, long length) =>
+    private static string IncompressibleText(SplittableRandom random, long length) =>
         string.Concat(Enumerable.Range(0, (int)length / 16).Select(_ => random.NextUInt64().ToString("x16", CultureInfo.InvariantCulture)));
 
     private static long ParseLong(string word) => long.Parse(word, CultureInfo.InvariantCulture);
@@ -342,7 +348,8 @@ public sealed class KeyValueWorkload : Workload
         Storage.Mvcc.RangeResult all = snapshot.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1] });
         KeyValuePair<string, string>[] pairs =
         [
-            .. all.Items.Select(pair => KeyValuePair.Create(Text(pair.Key), Text(pair.Value))).Where(pair => !LeaseLock.IsExcludedKey(pair.Key)),
+            .. all.Items.Select(pair => KeyValuePair.Create(Text(pair.Key), Text(pair.Value))).Where(
+                pair => !LeaseLockClient.IsExcludedFromHistory(pair.Key)),
         ];
         long revision = snapshot.Revision;
         return at => new MemberState(at, FormattableString.Invariant($"n{node.Id}"), revision, hash, pairs);
@@ -359,7 +366,7 @@ public sealed class KeyValueWorkload : Workload
 
     private static string Text(ReadOnlyMemory<byte> bytes) => System.Text.Encoding.UTF8.GetString(bytes.Span);
 
-    private StoreWatcher Watch(string name, string pauseMicros)
+    private StoreWatcher AddWatcher(string name, string pauseMicros)
     {
         StoreWatcher watcher = new(name, this, ParseLong(pauseMicros));
         _watchers.Add(watcher);
@@ -368,7 +375,7 @@ public sealed class KeyValueWorkload : Workload
 
     private long PastRevision(string revisions) => Math.Max(1, _lastRevision - ParseLong(revisions));
 
-    private string LastSeenGuard(string key) => $"{key}={_lastSeen.GetValueOrDefault(key) ?? "-"}";
+    private string LastSeenValueCondition(string key) => $"{key}={_lastSeenValues.GetValueOrDefault(key) ?? "-"}";
 
     // Makes a call and records it in the history. Returns null if there was no trusted response.
     internal async Task<StoreAnswer?> CallAsync(string client, SimulatedNode node, string text)
@@ -376,15 +383,15 @@ public sealed class KeyValueWorkload : Workload
         StoreCall call = StoreCall.Parse(text);
         if (!node.IsWorking)
             return null;
-        StateTrust trust = TrackTrust(node);
+        ResponseTrustTracker trust = CreateTrustTracker(node);
         Record(at => new CallStarted(at, client, call));
         Task<StoreAnswer> request = StoreCalls.AskAsync(Store(node), call);
         // Many calls fail while members restart, so inspect the exception instead of rethrowing it.
-        await WaitOrExitAsync(request, node).ConfigureAwait(false);
+        await WaitForTaskOrProcessExitAsync(request, node).ConfigureAwait(false);
         if (!request.IsCompletedSuccessfully)
         {
             if (request.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
-                DamageFound(node);
+                OnDamageFound(node);
             bool mayHaveHappened = request.IsCompleted ? MayHaveHappened(request.Exception!.InnerException!, call, trust) : !call.IsReadOnly;
             Record(at => FailureEvent(at, mayHaveHappened));
             return null;
@@ -395,7 +402,7 @@ public sealed class KeyValueWorkload : Workload
         if (!trust.IsTrusted)
             return null;
         RecordResponse(call, response);
-        Cluster.FeatureExercised?.Invoke(Feature.Keys);
+        Cluster.FeatureExercised?.Invoke(ExercisedFeature.Keys);
         return response;
 
         HistoryEvent FailureEvent(long at, bool mayHaveHappened) =>
@@ -403,7 +410,7 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // Waits for the task, or until the member's process is gone. In that case the task may never complete.
-    internal static async Task WaitOrExitAsync(Task request, SimulatedNode node)
+    internal static async Task WaitForTaskOrProcessExitAsync(Task request, SimulatedNode node)
     {
         TaskCompletionSource finished = new();
         void End() => finished.TrySetResult();
@@ -414,7 +421,7 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // Whether a failed call may have taken effect. An exception that the store must never throw fails the run.
-    private bool MayHaveHappened(Exception error, StoreCall call, StateTrust trust)
+    private bool MayHaveHappened(Exception error, StoreCall call, ResponseTrustTracker trust)
     {
         bool? mayHaveHappened = error switch
         {
@@ -422,10 +429,10 @@ public sealed class KeyValueWorkload : Workload
             _ when !trust.IsTrusted => !call.IsReadOnly,
             RaftKvException storeError => storeError.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
             CompactedException { DroppedKey: { } key } dropped when dropped.RequestedRevision == call.AtRevision
-                && (key.StartsWith(Backups.BackupActions.CachePrefix, StringComparison.Ordinal)
-                    || key.StartsWith(Objects.ObjectKeys.Root, StringComparison.Ordinal)) => false,
+                && (key.StartsWith(Backups.BackupWorkloadActions.CacheKeyPrefix, StringComparison.Ordinal)
+                    || key.StartsWith(Objects.ObjectKeyLayout.RootPrefix, StringComparison.Ordinal)) => false,
             CompactedException compacted when compacted.RequestedRevision == call.AtRevision
-                && call.AtRevision < (HasHistoryBound || HasQuota ? compacted.CompactedRevision : Compacted) => false,
+                && call.AtRevision < (HasHistoryBound || HasQuota ? compacted.CompactedRevision : CompactRevisionMax) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };
@@ -438,27 +445,27 @@ public sealed class KeyValueWorkload : Workload
     {
         _lastRevision = Math.Max(_lastRevision, response.Revision);
         if (call is { IsTransaction: false, IsLinearizable: true, Then: [{ Kind: StoreStepKind.Get } get] })
-            _lastSeen[get.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
+            _lastSeenValues[get.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
         else if (call is { IsTransaction: false, Then: [{ Kind: StoreStepKind.Put } put] })
-            _lastSeen[put.Key] = put.Text;
+            _lastSeenValues[put.Key] = put.Text;
         else if (call is { Else: [{ Kind: StoreStepKind.Get } seen] } && !response.Succeeded)
-            _lastSeen[seen.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
+            _lastSeenValues[seen.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
     }
 
     private async Task OpenAccountsAsync(string client, SimulatedNode node)
     {
-        string puts = string.Join(" ; ", Enumerable.Range(0, StoreActions.Accounts)
-            .Select(i => FormattableString.Invariant($"put {Accounts}{i} {StoreActions.OpeningBalance}")));
-        while (await CallAsync(client, node, $"txn {Accounts}0=- ? {puts} :").ConfigureAwait(false) is null)
+        string puts = string.Join(" ; ", Enumerable.Range(0, StoreActionGenerator.AccountCount)
+            .Select(i => FormattableString.Invariant($"put {AccountPrefix}{i} {StoreActionGenerator.OpeningBalance}")));
+        while (await CallAsync(client, node, $"txn {AccountPrefix}0=- ? {puts} :").ConfigureAwait(false) is null)
         {
             await DelayAsync(RetryMicros).ConfigureAwait(false);
             node = NextMember(node);
         }
     }
 
-    private async Task TransferAsync(string client, SimulatedNode node, string from, string to, long amount)
+    private async Task TransferFundsAsync(string client, SimulatedNode node, string from, string to, long amount)
     {
-        StoreAnswer? seen = await CallAsync(client, node, $"range {Accounts} {AfterAccounts}").ConfigureAwait(false);
+        StoreAnswer? seen = await CallAsync(client, node, $"range {AccountPrefix} {AccountRangeEnd}").ConfigureAwait(false);
         if (seen is null || from == to)
             return;
         Dictionary<string, string> balances = new(StoreAnswer.Pairs(seen.Results[0]));
@@ -469,7 +476,7 @@ public sealed class KeyValueWorkload : Workload
         await CallAsync(client, node, $"txn {from}={balances[from]} {to}={balances[to]} ? {change} :").ConfigureAwait(false);
     }
 
-    private async Task CountAsync(string client, SimulatedNode node, string counter)
+    private async Task IncrementCounterAsync(string client, SimulatedNode node, string counter)
     {
         StoreAnswer? seen = await CallAsync(client, node, $"get {counter}").ConfigureAwait(false);
         if (seen is null)
@@ -484,19 +491,19 @@ public sealed class KeyValueWorkload : Workload
     // after an unknown outcome, and sometimes abandons the lock.
     private async Task LockAsync(string client, SimulatedNode node, string name, string token, SplittableRandom random)
     {
-        string key = Locks + name;
+        string key = LockPrefix + name;
         StoreAnswer? response = await CallAsync(client, node, $"txn {key}=- ? put {key} {token} : get {key}").ConfigureAwait(false);
         if (response is { Succeeded: false })
         {
-            await DelayAsync(random.Next(LockMicros)).ConfigureAwait(false);
+            await DelayAsync(random.Next(LockStepDelayMicrosMax)).ConfigureAwait(false);
             token = response.Results[0];
         }
         else
         {
-            for (int write = 1; response is { Succeeded: true } && write <= FencedWrites; write++)
+            for (int write = 1; response is { Succeeded: true } && write <= FencedWritesPerLock; write++)
             {
-                await DelayAsync(random.Next(LockMicros)).ConfigureAwait(false);
-                string put = FormattableString.Invariant($"put {Fenced}{name} {token}.{write}");
+                await DelayAsync(random.Next(LockStepDelayMicrosMax)).ConfigureAwait(false);
+                string put = FormattableString.Invariant($"put {FencedKeyPrefix}{name} {token}.{write}");
                 response = await CallAsync(client, node, $"txn {key}={token} ? {put} : get {key}").ConfigureAwait(false);
             }
             if (random.Chance(0.2))
@@ -512,7 +519,7 @@ public sealed class KeyValueWorkload : Workload
         try
         {
             if (checkpoint.FindDefects(progress: null).Count > 0)
-                DamageFound(node);
+                OnDamageFound(node);
         }
         catch (StorageFailedException) when (node.Disk.IsOff)
         {
@@ -521,10 +528,10 @@ public sealed class KeyValueWorkload : Workload
         return Task.CompletedTask;
     }
 
-    private void DamageFound(SimulatedNode node)
+    private void OnDamageFound(SimulatedNode node)
     {
         MvccStore damaged = Machine(node).Store;
-        DamageFound(node, () => Machine(node).Store != damaged);
+        OnDamageFound(node, () => Machine(node).Store != damaged);
     }
 
     // A reader's view must stay the same across writes, compactions and checkpoints.
@@ -547,8 +554,8 @@ public sealed class KeyValueWorkload : Workload
 
     internal async Task CompactAsync(SimulatedNode node, long revision)
     {
-        _compacted = Math.Max(_compacted, revision);
-        StateTrust trust = TrackTrust(node);
+        _requestedCompactRevision = Math.Max(_requestedCompactRevision, revision);
+        ResponseTrustTracker trust = CreateTrustTracker(node);
         try
         {
             await Store(node).CompactAsync(revision).ConfigureAwait(false);

@@ -15,20 +15,20 @@ namespace RaftKv.Testing.Stores;
 /// </summary>
 /// <param name="workload">The workload that runs the client.</param>
 /// <param name="id">The lease's ID, which is never reused.</param>
-/// <param name="millis">The lease's time to live.</param>
-internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long millis)
+/// <param name="ttlMillis">The lease's time to live.</param>
+internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long ttlMillis)
 {
     private const long PollMicros = 20_000;
-    private const long LateMicros = 300_000;
+    private const long RenewalLatenessMicrosMax = 300_000;
     private const long Never = -1L << 60;
-    private const byte LeaseKind = 1;
+    private const byte LeaseBlobKind = 1;
 
-    private readonly byte[] _blob = Blob(id);
+    private readonly byte[] _leaseBlobName = LeaseBlobName(id);
 
     // An applied index at which a member had the lease. Every member at or past that index must have it too.
-    private LogIndex? _seenAt;
+    private LogIndex? _firstSeenIndex;
 
-    // The start of the last successful grant or renewal. _share scales the lifetime by the fastest clock, as a real holder must allow for drift.
+    // The start of the last successful grant or renewal. _clockScale scales the lifetime by the fastest clock, as a real holder must allow for drift.
     private long _renewedAt = Never;
     private long _grantedMicros;
     private double _clockScale = 1;
@@ -40,69 +40,69 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
     public long ValidUntil => _renewedAt + (long)(_grantedMicros * _clockScale);
 
     /// <summary>Whether a store still has any lease. At the end of a run, all must have expired.</summary>
-    public static bool HasAny(MvccStore store)
+    public static bool HasAnyLease(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();
-        return view.ListBlobs([LeaseKind], [], 1).Count > 0;
+        return view.ListBlobs([LeaseBlobKind], [], 1).Count > 0;
     }
 
-    public async Task HoldAsync(SimulatedNode node, SplittableRandom random)
+    public async Task GrantAndRenewAsync(SimulatedNode node, SplittableRandom random)
     {
         bool isGranted = await GrantAsync(node).ConfigureAwait(false);
         for (int renewals = random.Next(6); isGranted && renewals > 0; renewals--)
         {
-            await WatchAsync(workload.Now + random.Next(millis * 900)).ConfigureAwait(false);
+            await CheckAliveUntilAsync(workload.Now + random.Next(ttlMillis * 900)).ConfigureAwait(false);
             node = workload.NextMember(node);
             await KeepAliveAsync(node).ConfigureAwait(false);
         }
         // Renew at the deadline or slightly after it, to race with the expiry.
-        await WatchAsync(ValidUntil + random.Next(LateMicros)).ConfigureAwait(false);
+        await CheckAliveUntilAsync(ValidUntil + random.Next(RenewalLatenessMicrosMax)).ConfigureAwait(false);
         await KeepAliveAsync(workload.NextMember(node)).ConfigureAwait(false);
-        await WatchAsync(ValidUntil).ConfigureAwait(false);
+        await CheckAliveUntilAsync(ValidUntil).ConfigureAwait(false);
     }
 
     public Task<bool> GrantAsync(SimulatedNode node) =>
-        TryCallAsync(node, leases => leases.GrantAsync(TimeSpan.FromMilliseconds(millis), id));
+        TryCallAsync(node, leases => leases.GrantAsync(TimeSpan.FromMilliseconds(ttlMillis), id));
 
     public async Task KeepAliveAsync(SimulatedNode node)
     {
-        if (node.IsWorking && workload.TrackTrust(node).IsTrusted)
+        if (node.IsWorking && workload.CreateTrustTracker(node).IsTrusted)
             await TryCallAsync(node, leases => leases.KeepAliveAsync(id)).ConfigureAwait(false);
     }
 
     private async Task<bool> TryCallAsync(SimulatedNode node, Func<ILeases, ValueTask<LeaseGrant>> call)
     {
         long requestedAt = workload.Now;
-        StateTrust trust = workload.TrackTrust(node);
+        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
         Task<LeaseGrant> response = call(workload.Store(node).Leases).AsTask();
         // The lifetime counts from the start of the request, so track the clocks while waiting.
         while (!response.IsCompleted)
         {
-            _clockScale = Math.Min(_clockScale, workload.FastestClock);
+            _clockScale = Math.Min(_clockScale, workload.FastestClockScale);
             await Task.WhenAny(response, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
         }
         if (!response.IsCompletedSuccessfully)
         {
             Exception error = response.Exception!.GetBaseException();
-            _isCheckSuspended |= !workload.AreAllTrusted;
+            _isCheckSuspended |= !workload.AreAllMembersTrusted;
             bool expiredEarly = error is RaftKvException { Error: RaftKvError.LeaseNotFound } && workload.Now < ValidUntil && !_isCheckSuspended;
             bool isExpected = !trust.IsTrusted || (error is RaftKvException or ObjectDisposedException && !expiredEarly);
             return isExpected ? false : throw new SimulationException($"A request for lease {id} failed unexpectedly: {error}");
         }
         if (!trust.IsTrusted)
             return false;
-        workload.Cluster.FeatureExercised?.Invoke(Feature.Leases);
+        workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Leases);
         _grantedMicros = (long)(await response.ConfigureAwait(false)).TimeToLive.TotalMicroseconds;
-        (_renewedAt, _clockScale) = (requestedAt, Math.Min(_clockScale, workload.FastestClock));
+        (_renewedAt, _clockScale) = (requestedAt, Math.Min(_clockScale, workload.FastestClockScale));
         return true;
     }
 
     /// <summary>Waits, and checks that no member expires the lease early.</summary>
-    public async Task WatchAsync(long until)
+    public async Task CheckAliveUntilAsync(long until)
     {
         while (workload.Now < until)
         {
-            _clockScale = Math.Min(_clockScale, workload.FastestClock);
+            _clockScale = Math.Min(_clockScale, workload.FastestClockScale);
             if (workload.Now < ValidUntil)
                 CheckNotExpired();
             await workload.PauseAsync(Math.Min(PollMicros, until - workload.Now)).ConfigureAwait(false);
@@ -111,7 +111,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
 
     private void CheckNotExpired()
     {
-        _isCheckSuspended |= !workload.AreAllTrusted;
+        _isCheckSuspended |= !workload.AreAllMembersTrusted;
         if (_isCheckSuspended)
             return;
         foreach (SimulatedNode node in workload.TrustedMembers())
@@ -121,9 +121,9 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
             try
             {
                 using MvccReadTransaction view = machine.Store.BeginRead();
-                if (view.GetBlob(_blob) is not null)
-                    _seenAt ??= applied;
-                else if (applied >= _seenAt)
+                if (view.GetBlob(_leaseBlobName) is not null)
+                    _firstSeenIndex ??= applied;
+                else if (applied >= _firstSeenIndex)
                     throw new SimulationException($"Member {node.Id} expired lease {id} while its holder could still consider it valid.");
             }
             catch (StorageFailedException) when (node.Disk.IsOff)
@@ -134,10 +134,10 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
     }
 
     // The name of the lease's record, as specified in docs/format.md.
-    private static byte[] Blob(long id)
+    private static byte[] LeaseBlobName(long id)
     {
         byte[] name = new byte[9];
-        name[0] = LeaseKind;
+        name[0] = LeaseBlobKind;
         BinaryPrimitives.WriteInt64BigEndian(name.AsSpan(1), id);
         return name;
     }

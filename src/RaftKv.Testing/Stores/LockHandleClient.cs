@@ -10,8 +10,8 @@ using RaftKv.Transactions;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// A client that takes a lock through <see cref="Locks"/>, competing with the <see cref="LeaseLock"/> clients. While its handle reports the lock as
-/// held, it writes its fencing token to a protected key. A former holder's write must never follow a later holder's.
+/// A client that takes a lock through <see cref="Locks"/>, competing with the <see cref="LeaseLockClient"/> clients. While its handle reports the
+/// lock as held, it writes its fencing token to a protected key. A former holder's write must never follow a later holder's.
 /// </summary>
 /// <param name="workload">The workload that runs the client.</param>
 /// <param name="name">The lock's name.</param>
@@ -21,7 +21,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
 {
     private const string FencePrefix = "~fence/";
     private const long PollMicros = 20_000;
-    private const int Contenders = 6;
+    private const int ContenderCount = 6;
     private const int Rounds = 3;
     private const long PauseMicros = 500_000;
     private const long CancelAfterMicrosMax = 4_000_000;
@@ -32,12 +32,12 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(10);
 
     private readonly IRaftNode? _process = node.Requests;
-    private readonly StateTrust _trust = workload.TrackTrust(node);
+    private readonly ResponseTrustTracker _trust = workload.CreateTrustTracker(node);
     private LockHandle? _handle;
     private bool _isCheckSuspended;
 
     /// <inheritdoc/>
-    public long Token => _handle?.FencingToken ?? 0;
+    public long FencingToken => _handle?.FencingToken ?? 0;
 
     /// <inheritdoc/>
     public bool HoldsLock => _handle is { IsHeld: true } && IsProcessAlive && !_isCheckSuspended;
@@ -45,26 +45,27 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private bool IsProcessAlive => node.IsWorking && node.Requests == _process;
 
     /// <summary>Runs several tasks on the given members that repeatedly compete for one lock.</summary>
-    public static Task ContendAsync(KeyValueWorkload workload, string name, SimulatedNode[] nodes, long millis, SplittableRandom random)
+    public static Task ContendAsync(KeyValueWorkload workload, string name, SimulatedNode[] nodes, long ttlMillis, SplittableRandom random)
     {
-        return Task.WhenAll(Enumerable.Range(0, Contenders).Select(i => RunContenderAsync(nodes[i % nodes.Length], random.Fork($"{i}"))));
+        return Task.WhenAll(Enumerable.Range(0, ContenderCount).Select(i => RunContenderAsync(nodes[i % nodes.Length], random.Fork($"{i}"))));
 
         async Task RunContenderAsync(SimulatedNode node, SplittableRandom taskRandom)
         {
             for (int round = 0; round < Rounds; round++)
             {
-                await new LockHandleClient(workload, name, node, TimeSpan.FromMilliseconds(millis)).HoldAsync(taskRandom).ConfigureAwait(false);
+                await new LockHandleClient(workload, name, node, TimeSpan.FromMilliseconds(ttlMillis)).AcquireAndWriteAsync(taskRandom)
+                    .ConfigureAwait(false);
                 await workload.PauseAsync(taskRandom.Next(PauseMicros)).ConfigureAwait(false);
             }
         }
     }
 
-    private async Task HoldAsync(SplittableRandom random)
+    private async Task AcquireAndWriteAsync(SplittableRandom random)
     {
         using CancellationTokenSource cancellation = new();
         long cancelAt = random.Chance(0.3) ? workload.Now + random.Next(CancelAfterMicrosMax) : long.MaxValue;
         LockOptions options = new() { TimeToLive = timeToLive, WaitTimeout = WaitTimeout };
-        _handle = await TryCallAsync(locks => locks.AcquireAsync(LeaseLock.Prefix + name, options, cancellation.Token), () =>
+        _handle = await TryCallAsync(locks => locks.AcquireAsync(LeaseLockClient.Prefix + name, options, cancellation.Token), () =>
         {
             if (workload.Now >= cancelAt)
                 cancellation.Cancel();
@@ -77,7 +78,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         {
             await WriteAsync().ConfigureAwait(false);
             for (long until = workload.Now + random.Next((long)timeToLive.TotalMicroseconds); workload.Now < until
-                && IsProcessAlive; CheckAssumptions())
+                && IsProcessAlive; SuspendCheckIfAssumptionsFail())
                 await workload.PauseAsync(Math.Min(PollMicros, until - workload.Now)).ConfigureAwait(false);
         }
         await TryCallAsync(async _ => (object)await _handle.ReleaseAsync().ConfigureAwait(false)).ConfigureAwait(false);
@@ -86,16 +87,16 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private async Task WriteAsync()
     {
         string key = FencePrefix + name;
-        string token = Token.ToString(CultureInfo.InvariantCulture);
+        string token = FencingToken.ToString(CultureInfo.InvariantCulture);
         TransactionResult? written = await TryCallAsync(
             _ => _handle!.TransactAsync(Transaction.Always(Operation.Get(key), Operation.Put(key, token)))).ConfigureAwait(false);
         if (written?.Results[0] is RangeResult { Items: [var before] } && !_isCheckSuspended)
         {
-            long last = long.Parse(Encoding.UTF8.GetString(before.Value.Span), CultureInfo.InvariantCulture);
-            if (last > Token)
+            long previousToken = long.Parse(Encoding.UTF8.GetString(before.Value.Span), CultureInfo.InvariantCulture);
+            if (previousToken > FencingToken)
             {
                 throw new SimulationException(
-                    $"The holder of lock {name} with the outdated fencing token {token} wrote after the holder with token {last}.");
+                    $"The holder of lock {name} with the outdated fencing token {token} wrote after the holder with token {previousToken}.");
             }
         }
     }
@@ -109,7 +110,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         while (!response.IsCompleted && IsProcessAlive)
         {
             await Task.WhenAny(response, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
-            CheckAssumptions();
+            SuspendCheckIfAssumptionsFail();
             onPoll?.Invoke();
         }
         if (response.IsCompletedSuccessfully)
@@ -123,9 +124,9 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     }
 
     // Suspends the checks if the lock's assumptions fail: the clocks differ too much, or a diverged leader may expire the lease.
-    private void CheckAssumptions()
+    private void SuspendCheckIfAssumptionsFail()
     {
         double clockScale = node.Conditions.TickMicros / (double)workload.TickMicros;
-        _isCheckSuspended |= !_trust.IsTrusted || !workload.AreAllTrusted || clockScale * ClockRateMin > workload.FastestClock;
+        _isCheckSuspended |= !_trust.IsTrusted || !workload.AreAllMembersTrusted || clockScale * ClockRateMin > workload.FastestClockScale;
     }
 }

@@ -8,7 +8,7 @@ namespace RaftKv.Testing.Stores;
 internal sealed class LongLivedRead(SimulatedNode node, MvccStore store) : IDisposable
 {
     private readonly MvccReadTransaction _view = store.BeginRead();
-    private readonly long _boot = node.BootNumber;
+    private readonly long _bootNumber = node.BootNumber;
     private uint? _hash;
     private bool _isDisposed;
 
@@ -16,7 +16,7 @@ internal sealed class LongLivedRead(SimulatedNode node, MvccStore store) : IDisp
     public NodeId Member => node.Id;
 
     /// <summary>Whether the read is open, and the member has not restarted since it began.</summary>
-    public bool IsOpen => !_isDisposed && node.BootNumber == _boot;
+    public bool IsOpen => !_isDisposed && node.BootNumber == _bootNumber;
 
     /// <summary>Hashes the whole view and compares it with the first hash, if the read is still open.</summary>
     /// <exception cref="SimulationException">The view has changed.</exception>

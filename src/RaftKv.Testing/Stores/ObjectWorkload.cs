@@ -17,12 +17,12 @@ namespace RaftKv.Testing.Stores;
 public abstract class ObjectWorkload<TState> : Workload
     where TState : class, new()
 {
-    private const int Clients = 4;
+    private const int ClientCount = 4;
 
     private static readonly MvccOptions StoreOptions = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0 };
 
     // Old commands are removed after this timeout, so a short one makes that happen within a run.
-    private static readonly KeyValueStoreOptions Limits = new() { RequestTimeout = TimeSpan.FromSeconds(2) };
+    private static readonly KeyValueStoreOptions ShortTimeoutOptions = new() { RequestTimeout = TimeSpan.FromSeconds(2) };
 
     private readonly SortedDictionary<NodeId, Replica> _replicas = [];
 
@@ -68,7 +68,7 @@ public abstract class ObjectWorkload<TState> : Workload
     {
         ArgumentNullException.ThrowIfNull(random);
         string action = random.Chance(0.05) ? "snapshot" : random.Chance(0.03) ? "compact" : "act";
-        return FormattableString.Invariant($"c{1 + random.Next(Clients)} {1 + random.Next(members)} {action} {number}");
+        return FormattableString.Invariant($"c{1 + random.Next(ClientCount)} {1 + random.Next(members)} {action} {number}");
     }
 
     /// <inheritdoc/>
@@ -77,22 +77,23 @@ public abstract class ObjectWorkload<TState> : Workload
         ArgumentNullException.ThrowIfNull(words);
         return words.Split(' ')[0] switch
         {
-            "snapshot" => TryAsync(node, static replica => replica.Object.SnapshotAsync()),
-            "compact" => TryAsync(node, static replica => replica.Store.CompactAsync(replica.Store.Status.Revision).AsTask()),
-            _ => ActTrustedAsync(node, random),
+            "snapshot" => TryRunOnReplicaAsync(node, static replica => replica.Object.SnapshotAsync()),
+            "compact" => TryRunOnReplicaAsync(node, static replica => replica.Store.CompactAsync(replica.Store.Status.Revision).AsTask()),
+            _ => ActWithoutCorruptionAsync(node, random),
         };
     }
 
     /// <inheritdoc/>
-    public sealed override Task WriteAsync(SimulatedNode node) => TryAsync(node, static replica => replica.Store.PutAsync("wake", "").AsTask());
+    public sealed override Task WriteAsync(SimulatedNode node) =>
+        TryRunOnReplicaAsync(node, static replica => replica.Store.PutAsync("wake", "").AsTask());
 
     /// <inheritdoc/>
     public sealed override async Task<bool> ProbeAsync(SimulatedNode node)
     {
         // Take a snapshot only to expose errors. Ignore the result, because it may fail while the cluster stays on an old format.
-        await TryAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false);
-        return await TryAsync(node, static replica => replica.Store.PutAsync("probe", "").AsTask()).ConfigureAwait(false)
-            && await TryAsync(node, replica => replica.Object.QueryAsync(CheckAsQuery).AsTask()).ConfigureAwait(false);
+        await TryRunOnReplicaAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false);
+        return await TryRunOnReplicaAsync(node, static replica => replica.Store.PutAsync("probe", "").AsTask()).ConfigureAwait(false)
+            && await TryRunOnReplicaAsync(node, replica => replica.Object.QueryAsync(CheckAsQuery).AsTask()).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -130,33 +131,34 @@ public abstract class ObjectWorkload<TState> : Workload
     private Replica ReplicaOf(SimulatedNode node)
     {
         ArgumentNullException.ThrowIfNull(node);
-        if (_replicas.TryGetValue(node.Id, out Replica? cached) && cached.Requests == node.Requests)
+        if (_replicas.TryGetValue(node.Id, out Replica? cached) && cached.RaftNode == node.Requests)
             return cached;
-        KeyValueStore store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, Limits);
+        KeyValueStore store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, ShortTimeoutOptions);
         return _replicas[node.Id] = new Replica(node.Requests!, store, Open(store));
     }
 
     // Postpones corruption of the member until the action ends. The subclass records what the replica acknowledges, and could not tell that the
     // simulator had corrupted the member in the meantime.
-    private async Task ActTrustedAsync(SimulatedNode node, SplittableRandom random)
+    private async Task ActWithoutCorruptionAsync(SimulatedNode node, SplittableRandom random)
     {
-        node.TrustedActions++;
+        node.ActionsBlockingCorruption++;
         try
         {
-            await TryAsync(node, replica => TrackTrust(node).IsTrusted ? ActAsync(replica.Object, random) : Task.CompletedTask).ConfigureAwait(false);
+            await TryRunOnReplicaAsync(
+                node, replica => CreateTrustTracker(node).IsTrusted ? ActAsync(replica.Object, random) : Task.CompletedTask).ConfigureAwait(false);
         }
         finally
         {
-            node.TrustedActions--;
+            node.ActionsBlockingCorruption--;
         }
     }
 
     // Waits for the action, or until the member's process is gone. Unexpected errors fail the run, unless the member has diverged.
-    private async Task<bool> TryAsync(SimulatedNode node, Func<Replica, Task> act)
+    private async Task<bool> TryRunOnReplicaAsync(SimulatedNode node, Func<Replica, Task> act)
     {
         if (!node.IsWorking)
             return false;
-        StateTrust trust = TrackTrust(node);
+        ResponseTrustTracker trust = CreateTrustTracker(node);
         TaskCompletionSource finished = new();
         void End() => finished.TrySetResult();
         node.ProcessExited += End;
@@ -171,7 +173,7 @@ public abstract class ObjectWorkload<TState> : Workload
         return request.IsCompletedSuccessfully;
     }
 
-    private sealed record Replica(IRaftNode Requests, KeyValueStore Store, ReplicatedObject<TState> Object)
+    private sealed record Replica(IRaftNode RaftNode, KeyValueStore Store, ReplicatedObject<TState> Object)
     {
         /// <summary>The damage that a call has found in the member's store.</summary>
         public StorageException? Damage { get; set; }

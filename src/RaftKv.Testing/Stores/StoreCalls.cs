@@ -16,7 +16,7 @@ public static class StoreCalls
         ArgumentNullException.ThrowIfNull(call);
         if (call.IsTransaction)
         {
-            TransactionResult txnResult = await store.TransactAsync(Transaction(call)).ConfigureAwait(false);
+            TransactionResult txnResult = await store.TransactAsync(ToTransaction(call)).ConfigureAwait(false);
             IReadOnlyList<StoreStep> steps = txnResult.Succeeded ? call.Then : call.Else;
             return new StoreAnswer(txnResult.Revision, txnResult.Succeeded, [.. steps.Zip(txnResult.Results, FormatResult)]);
         }
@@ -25,7 +25,7 @@ public static class StoreCalls
             { Kind: StoreStepKind.Put } put => await store.PutAsync(put.Key, put.Text!).ConfigureAwait(false),
             { Kind: StoreStepKind.Delete } delete => await store.DeleteAsync(delete.Key).ConfigureAwait(false),
             var read => await store.RangeAsync(
-                Keys(read), new RangeOptions { Serializable = call.IsStale, Revision = call.AtRevision }).ConfigureAwait(false),
+                ToKeyRange(read), new RangeOptions { Serializable = call.IsStale, Revision = call.AtRevision }).ConfigureAwait(false),
         };
         return new StoreAnswer(result.Revision, true, [FormatResult(call.Then[0], result)]);
     }
@@ -38,21 +38,21 @@ public static class StoreCalls
             new HistoryChange(change.Revision, Encoding.UTF8.GetString(change.Key.Span), change.Current?.ValueText));
     }
 
-    private static KeyRange Keys(StoreStep read) =>
+    private static KeyRange ToKeyRange(StoreStep read) =>
         read.Kind == StoreStepKind.Get ? KeyRange.Single(read.Key) : KeyRange.Between(read.Key, read.Text!);
 
-    private static Transaction Transaction(StoreCall call) => Transactions.Transaction
-        .When([.. call.Guards.Select(Condition)]).Then([.. call.Then.Select(Operation)]).Else([.. call.Else.Select(Operation)]);
+    private static Transaction ToTransaction(StoreCall call) => Transactions.Transaction
+        .When([.. call.Guards.Select(ToCompare)]).Then([.. call.Then.Select(ToOperation)]).Else([.. call.Else.Select(ToOperation)]);
 
-    private static Compare Condition(StoreGuard guard) => guard.Value is null
+    private static Compare ToCompare(StoreGuard guard) => guard.Value is null
         ? Compare.Version(guard.Key).Equal(0)
         : Compare.Value(guard.Key).Equal(Encoding.UTF8.GetBytes(guard.Value));
 
-    private static Operation Operation(StoreStep step) => step.Kind switch
+    private static Operation ToOperation(StoreStep step) => step.Kind switch
     {
         StoreStepKind.Put => Transactions.Operation.Put(step.Key, step.Text!),
         StoreStepKind.Delete => Transactions.Operation.Delete(step.Key),
-        _ => Transactions.Operation.Range(Keys(step)),
+        _ => Transactions.Operation.Range(ToKeyRange(step)),
     };
 
     private static string FormatResult(StoreStep step, OperationResult result) => (step.Kind, result) switch
@@ -61,7 +61,7 @@ public static class StoreCalls
         (StoreStepKind.Delete, DeleteResult deleted) => deleted.Deleted.ToString(CultureInfo.InvariantCulture),
         (StoreStepKind.Get, RangeResult found) => StoreAnswer.Value(found.Items.Count == 0 ? null : found.Items[0].ValueText),
         (StoreStepKind.Range, RangeResult found) =>
-            StoreAnswer.Pairs(found.Items.Where(pair => !LeaseLock.IsExcludedKey(pair.KeyText))
+            StoreAnswer.Pairs(found.Items.Where(pair => !LeaseLockClient.IsExcludedFromHistory(pair.KeyText))
                 .Select(pair => KeyValuePair.Create(pair.KeyText, pair.ValueText))),
         _ => throw new InvalidOperationException($"The step '{step}' returned an unexpected result of type {result.GetType().Name}."),
     };

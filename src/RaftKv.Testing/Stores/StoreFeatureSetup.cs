@@ -19,12 +19,14 @@ internal static class StoreFeatureSetup
     /// The long timeout exceeds the node's own, so that writes with an unknown outcome are retried. The short one ends retries early.
     /// </summary>
     public static TimeSpan RequestTimeout(StoreFeatures features, long extraMicros) =>
-        features.HasFlag(StoreFeatures.TightBudget) ? TimeSpan.FromSeconds(1) : TimeSpan.FromSeconds(15) + TimeSpan.FromMicroseconds(extraMicros);
+        features.HasFlag(StoreFeatures.TightMemoryBudget)
+            ? TimeSpan.FromSeconds(1)
+            : TimeSpan.FromSeconds(15) + TimeSpan.FromMicroseconds(extraMicros);
 
     /// <summary>Sets the response limit directly, because even the smallest valid memory budget takes megabytes of responses to use up.</summary>
     public static void LimitResponses(KeyValueStateMachine machine, StoreFeatures features)
     {
-        if (features.HasFlag(StoreFeatures.TightBudget))
+        if (features.HasFlag(StoreFeatures.TightMemoryBudget))
             machine.Settings = machine.Settings with { ResponseBytesMax = 1 };
     }
 
@@ -38,10 +40,10 @@ internal static class StoreFeatureSetup
     /// Checks that automatic compaction has not removed too much. It keeps seven eighths of the bound, less one measuring step and one revision.
     /// </summary>
     /// <param name="store">A member's store.</param>
-    /// <param name="requested">The newest revision that a client has asked to compact.</param>
-    public static IEnumerable<string> CheckHistory(MvccStore store, long requested)
+    /// <param name="requestedRevision">The newest revision that a client has asked to compact.</param>
+    public static IEnumerable<string> CheckHistory(MvccStore store, long requestedRevision)
     {
-        if (store.CompactedRevision > Math.Max(1, requested) && HistoryBytes(store) is var keptBytes
+        if (store.CompactedRevision > Math.Max(1, requestedRevision) && HistoryBytes(store) is var keptBytes
             && keptBytes + UnpackedBytes(store) < HistoryBytesMax / 4)
         {
             yield return $"automatic compaction to revision {store.CompactedRevision} has left {keptBytes} of {HistoryBytesMax} bytes of history";

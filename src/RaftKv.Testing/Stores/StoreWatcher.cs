@@ -15,18 +15,18 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
     /// <summary>The next revision that the watch expects.</summary>
     public long NextRevision { get; private set; } = 2;
 
-    public async Task FollowAsync(SimulatedNode node)
+    public async Task WatchForeverAsync(SimulatedNode node)
     {
         while (true)
         {
             if (node.IsWorking)
-                await WatchAsync(workload.Store(node), workload.TrackTrust(node)).ConfigureAwait(false);
+                await WatchAsync(workload.Store(node), workload.CreateTrustTracker(node)).ConfigureAwait(false);
             await workload.PauseAsync(RetryMicros).ConfigureAwait(false);
             node = workload.NextMember(node);
         }
     }
 
-    private async Task WatchAsync(KeyValueStore store, StateTrust trust)
+    private async Task WatchAsync(KeyValueStore store, ResponseTrustTracker trust)
     {
         if (!trust.IsTrusted)
             return;
@@ -35,7 +35,7 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
 
         // A watch that started in time and never pauses may lose history only when its member installs a snapshot.
         bool keepsUp = pauseMicros == 0 && NextRevision > store.Status.CompactedRevision;
-        long transfers = store.Objects.Signal.Restarts;
+        long snapshotInstallsBefore = store.Objects.Signal.StoreGeneration;
         try
         {
             await foreach (WatchBatch batch in store.WatchAsync(KeyRange.All, options).ConfigureAwait(false))
@@ -43,10 +43,11 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
                 if (!trust.IsTrusted)
                     return;
                 IEnumerable<HistoryChange> changes = StoreCalls.Changes(batch)
-                    .Where(change => !LeaseLock.IsExcludedKey(change.Key) || OutcomeLedger.Owns(change.Key)).Select(OutcomeLedger.Hide);
+                    .Where(change => !LeaseLockClient.IsExcludedFromHistory(change.Key) || WriteOutcomeChecker.IsTrackedKey(change.Key))
+                    .Select(WriteOutcomeChecker.MaskTrackedChange);
                 workload.Record(at => new WatchDelivered(at, name, batch.Revision, [.. changes]));
                 NextRevision = batch.Revision + 1;
-                workload.Cluster.FeatureExercised?.Invoke(Feature.Watches);
+                workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Watches);
                 if (pauseMicros > 0)
                     await workload.PauseAsync(workload.Draw(pauseMicros)).ConfigureAwait(false);
             }
@@ -57,7 +58,7 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
         }
         catch (CompactedException compacted)
         {
-            if (keepsUp && transfers == store.Objects.Signal.Restarts)
+            if (keepsUp && snapshotInstallsBefore == store.Objects.Signal.StoreGeneration)
             {
                 throw new SimulationException(
                     $"Watch {name} was canceled by the compaction of revision {compacted.CompactedRevision}, although the watch was not lagging.");

@@ -7,7 +7,8 @@ namespace RaftKv.Testing.World;
 /// Wraps a member's state machine. It passes every command to the checks, and then applies it. If a fault requires it, the command is corrupted
 /// first.
 /// </summary>
-internal sealed class CheckedStateMachine(IStateMachine machine, SimulatedNode node, ClusterChecks checks, ProcessProbe probe) : IStateMachine
+internal sealed class CheckedStateMachine(IStateMachine machine, SimulatedNode node, ClusterInvariantChecker checks, SimulationNodeProbe probe)
+    : IStateMachine
 {
     public LogPosition Applied => machine.Applied;
 

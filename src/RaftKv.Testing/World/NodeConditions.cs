@@ -28,5 +28,5 @@ public sealed class NodeConditions
     internal long WallClockErrorMicros { get; set; }
 
     /// <summary>The extra time that every flush of the log takes, in microseconds.</summary>
-    internal long FlushMicros { get; set; }
+    internal long FlushDelayMicros { get; set; }
 }

@@ -25,7 +25,7 @@ public sealed class SimulatedCluster
         Random = new SplittableRandom(options.Seed);
         Network = new SimulatedNetwork(Events, Random.Fork("network"), Trace, Node);
         foreach (NodeId id in Enumerable.Range(1, options.Members).Select(i => new NodeId(i)))
-            _nodes.Add(new SimulatedNode(this, id, isInitial: true, ForkFor(id)));
+            _nodes.Add(new SimulatedNode(this, id, isInitial: true, ForkRandomFor(id)));
         foreach (SimulatedNode node in _nodes)
             node.Start();
     }
@@ -58,7 +58,7 @@ public sealed class SimulatedCluster
     public SimulatedNode? Leader => _nodes.Where(node => node.Core?.Role == Role.Leader).MaxBy(node => node.Core!.Term);
 
     /// <summary>Called after a member's machine has applied a batch.</summary>
-    internal Action<SimulatedNode>? Applied { get; set; }
+    internal Action<SimulatedNode>? OnApplied { get; set; }
 
     /// <summary>Called when a member fails to install another member's snapshot.</summary>
     internal Action<SimulatedNode, NodeId, StorageException>? SnapshotRejected { get; set; }
@@ -67,26 +67,26 @@ public sealed class SimulatedCluster
     internal Action<SimulatedNode, StorageCorruptException>? StateQuarantined { get; set; }
 
     /// <summary>Called when a member's state is opened, replaced, or found to be diverged, damaged or disputed.</summary>
-    internal Action<SimulatedNode, StateVerdict>? StateVerdictReached { get; set; }
+    internal Action<SimulatedNode, StateMachineEventKind>? OnStateEvent { get; set; }
 
     /// <summary>Called with each command that a member's application proposes, including its retries.</summary>
-    internal Action<ReadOnlyMemory<byte>>? Proposing { get; set; }
+    internal Action<ReadOnlyMemory<byte>>? OnProposing { get; set; }
 
     /// <summary>Called when an operation of a feature has taken effect.</summary>
-    internal Action<Feature>? FeatureExercised { get; set; }
+    internal Action<ExercisedFeature>? FeatureExercised { get; set; }
 
     /// <summary>Called when a member stops with a fault.</summary>
-    internal Action<SimulatedNode, RaftKvException>? Faulted { get; set; }
+    internal Action<SimulatedNode, RaftKvException>? OnFaulted { get; set; }
 
     /// <summary>The first violation that a check found inside the runtime. It is thrown at the end of the step.</summary>
     internal Exception? Violation { get; set; }
 
-    /// <summary>Whether the client of each <see cref="ExtraGroup"/> makes its last write, even if the group was quiet.</summary>
+    /// <summary>Whether the client of each <see cref="ExtraRaftGroup"/> makes its last write, even if the group was quiet.</summary>
     internal bool AreExtraGroupsEnding { get; set; }
 
     internal EventQueue Events { get; } = new();
 
-    internal ClusterChecks Checks { get; } = new();
+    internal ClusterInvariantChecker Checks { get; } = new();
 
     /// <summary>A placeholder address for adding a member. The simulated network routes by member ID.</summary>
     public static EndPoint AddressOf(NodeId id) => new DnsEndPoint("node" + id, 7000);
@@ -97,7 +97,7 @@ public sealed class SimulatedCluster
     public SimulatedNode AddNode(LogFormatRange? formats = null)
     {
         NodeId id = new(_nodes.Count + 1);
-        SimulatedNode node = new(this, id, isInitial: false, ForkFor(id)) { Formats = formats ?? Options.Formats };
+        SimulatedNode node = new(this, id, isInitial: false, ForkRandomFor(id)) { Formats = formats ?? Options.Formats };
         _nodes.Add(node);
         node.Start();
         return node;
@@ -129,7 +129,7 @@ public sealed class SimulatedCluster
     public void Run(long micros)
     {
         bool isElapsed = false;
-        Events.After(micros, () => isElapsed = true);
+        Events.ScheduleAfter(micros, () => isElapsed = true);
         while (!isElapsed)
             Step();
     }
@@ -159,7 +159,7 @@ public sealed class SimulatedCluster
             node.Start();
     }
 
-    private SplittableRandom ForkFor(NodeId id) => Random.Fork($"node {id}");
+    private SplittableRandom ForkRandomFor(NodeId id) => Random.Fork($"node {id}");
 
     // Returns the same object until a member starts, stops or changes its formats.
     internal IReadOnlyDictionary<NodeId, LogFormatRange> SupportedFormats()

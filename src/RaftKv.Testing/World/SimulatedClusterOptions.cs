@@ -75,8 +75,8 @@ public sealed class SimulatedClusterOptions
 
     internal const long DefaultEntryWindowBytes = 1L << 20;
 
-    /// <summary>How many <see cref="ExtraGroup"/>s share the process of each initial member.</summary>
-    internal int ExtraGroups { get; init; }
+    /// <summary>How many <see cref="ExtraRaftGroup"/>s share the process of each initial member.</summary>
+    internal int ExtraGroupCount { get; init; }
 
     /// <summary>With <see cref="Voters"/>, the ordinal of each member's pod.</summary>
     internal Func<NodeId, int?>? OrdinalOf { get; init; }
@@ -85,8 +85,8 @@ public sealed class SimulatedClusterOptions
     internal bool HasLogStores { get; init; }
 
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
-    internal RaftNodeOptions ForNode(
-        SimulatedNode node, bool isInitial, TimeProvider scheduler, INodeProbe? probe, Func<TransportSetup, ITransport>? openTransport)
+    internal RaftNodeOptions CreateNodeOptions(
+        SimulatedNode node, bool isInitial, TimeProvider scheduler, INodeTestHooks? probe, Func<TransportSetup, ITransport>? openTransport)
     {
         TimeSpan tick = TimeSpan.FromMicroseconds(TickMicros);
         TimeSpan Scaled(TimeSpan defaultValue) => tick * (defaultValue / NodeDefaults.TickInterval);
@@ -108,8 +108,8 @@ public sealed class SimulatedClusterOptions
             StopTimeout = Scaled(NodeDefaults.StopTimeout),
             ReplaceVoterAfter = Scaled(NodeDefaults.ReplaceVoterAfter),
             RemoveMemberAfter = Scaled(NodeDefaults.RemoveMemberAfter),
-            PayloadBytesMax = Command.PayloadBytesLimit,
-            MemoryBytesMax = MemoryBudget.MinimumBytes(Command.PayloadBytesLimit, peers: 0),
+            PayloadBytesMax = Command.ConfigurablePayloadBytesMax,
+            MemoryBytesMax = MemoryBudget.MinimumBytes(Command.ConfigurablePayloadBytesMax, peers: 0),
             LogBytesKeptMax = LogBytesKeptMax,
             LogSegmentBytes = Math.Max(SegmentBytes, RaftNodeOptions.LogSegmentBytesMin),
             ReleaseEntriesMin = ReleaseEntriesMin,
@@ -120,8 +120,8 @@ public sealed class SimulatedClusterOptions
     }
 
     // As in production, a log that is recreated at a later start gets a different identity.
-    internal WalOptions WalOptionsFor(NodeId member, long boot) => new()
+    internal WalOptions WalOptionsFor(NodeId member, long bootNumber) => new()
     {
-        SegmentBytes = SegmentBytes, Identity = (boot << 32) | member.Value, PreparesAhead = false, KeepWhatFollowsDamage = true,
+        SegmentBytes = SegmentBytes, Identity = (bootNumber << 32) | member.Value, PreparesAhead = false, KeepWhatFollowsDamage = true,
     };
 }

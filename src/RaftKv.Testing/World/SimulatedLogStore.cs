@@ -25,7 +25,7 @@ internal sealed class SimulatedLogStore : ILogStore
     private readonly Dictionary<(long Group, long Index), byte[]> _entries = [];
     private readonly Dictionary<long, byte[]> _states = [];
     private readonly bool _hasLostFlushes;
-    private long _end;
+    private long _endOffset;
 
     private SimulatedLogStore(IStorageDirectory root)
     {
@@ -47,7 +47,7 @@ internal sealed class SimulatedLogStore : ILogStore
             && Frames(content, last.End + HeaderBytes + damagedBytes).Count() >= UnrecordedFramesMax;
 
         // Rewrite and flush the last frame, because after a failed flush it may be only in the cache.
-        _file.SetLength(_end = last.End);
+        _file.SetLength(_endOffset = last.End);
         _file.Write(last.Start, content.AsSpan(last.Start..last.End));
         _file.Flush();
     }
@@ -64,7 +64,7 @@ internal sealed class SimulatedLogStore : ILogStore
     public static WriteAheadLog OpenLog(IStorageDirectory root, long identity)
     {
         SimulatedLogStore store = new(root);
-        if (store._end == 0)
+        if (store._endOffset == 0)
             WriteAheadLog.Create(store, identity);
         WriteAheadLog log = WriteAheadLog.OpenExisting(store, root)!;
         return store._hasLostFlushes && log.Recovery.Damage.Count == 0
@@ -76,7 +76,7 @@ internal sealed class SimulatedLogStore : ILogStore
     /// Returns the byte range in which damage must be detected, even after a power failure. It excludes the first frame, without which there is no
     /// log.
     /// </summary>
-    public static (long From, long To) DetectableRange(SimulatedDisk flushed) =>
+    public static (long From, long To) DetectableDamageRange(SimulatedDisk flushed) =>
         flushed.Files().Contains(Path) && Frames(flushed.ReadFile(Path)).SkipLast(UnrecordedFramesMax).ToArray() is [var first, .., var last]
             ? (first.End, last.End)
             : default;
@@ -112,8 +112,8 @@ internal sealed class SimulatedLogStore : ILogStore
         }
         _pending.Clear();
         byte[] bytes = body.ToArray();
-        _file.Write(_end, [.. BitConverter.GetBytes(bytes.Length), .. SHA256.HashData(bytes), .. bytes]);
-        _end += HeaderBytes + bytes.Length;
+        _file.Write(_endOffset, [.. BitConverter.GetBytes(bytes.Length), .. SHA256.HashData(bytes), .. bytes]);
+        _endOffset += HeaderBytes + bytes.Length;
         _file.Flush();
     }
 

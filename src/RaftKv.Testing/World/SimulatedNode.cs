@@ -17,15 +17,15 @@ public sealed class SimulatedNode : INetworkMember
 {
     private readonly SimulatedCluster _cluster;
     private readonly SplittableRandom _random;
-    private readonly bool _isInitial;
+    private readonly bool _isInitialMember;
     private SimulatedProcess? _process;
-    private (SimulatedDisk Disk, long Incarnation)? _unmounted;
+    private (SimulatedDisk Disk, long Incarnation)? _unmountedDisk;
     private bool _joinsExisting;
     private long _diskCount;
 
     internal SimulatedNode(SimulatedCluster cluster, NodeId id, bool isInitial, SplittableRandom random)
     {
-        _isInitial = isInitial;
+        _isInitialMember = isInitial;
         _cluster = cluster;
         Formats = cluster.Options.Formats;
         _random = random;
@@ -64,7 +64,7 @@ public sealed class SimulatedNode : INetworkMember
     public LogFormatRange Formats { get; set; }
 
     /// <summary>The member as an <see cref="IRaftNode"/>, valid until it stops. Null while the member is down.</summary>
-    public IRaftNode? Requests => _process?.Requests;
+    public IRaftNode? Requests => _process?.RaftNode;
 
     /// <summary>Whether the member runs and neither faulted nor stopped.</summary>
     public bool IsWorking => Driver is { StopReason: null };
@@ -74,7 +74,7 @@ public sealed class SimulatedNode : INetworkMember
 
     internal RaftCore? Core => _process?.Core;
 
-    internal IReadOnlyList<ExtraGroup> ExtraGroups => _process?.ExtraGroups ?? [];
+    internal IReadOnlyList<ExtraRaftGroup> ExtraGroups => _process?.ExtraGroups ?? [];
 
     /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool HasLogStore => _cluster.Options.HasLogStores && Id.Value % 3 != 0;
@@ -83,14 +83,14 @@ public sealed class SimulatedNode : INetworkMember
     internal long OverloadedUntilMicros { get; set; }
 
     /// <summary>Whether the last snapshot that the node installed does not list it as a member.</summary>
-    internal bool HasInstalledAsNonMember { get; set; }
+    internal bool InstalledSnapshotAsNonMember { get; set; }
 
     internal bool IsPaused => _process is { IsPaused: true };
 
     /// <summary>
     /// Whether the member knows that its state has diverged, and has not been rebuilt yet. It must then serve nothing from that state.
     /// </summary>
-    internal bool IsIsolated { get; set; }
+    internal bool IsAwaitingRebuild { get; set; }
 
     /// <summary>Called just before the member installs another member's snapshot.</summary>
     internal Action? BeforeSnapshotInstall { get; set; }
@@ -99,7 +99,7 @@ public sealed class SimulatedNode : INetworkMember
     internal Func<Command, Command>? CommandCorruptor { get; set; }
 
     /// <summary>The number of running actions whose results are trusted. <see cref="CommandCorruptor"/> is postponed until they have ended.</summary>
-    internal int TrustedActions { get; set; }
+    internal int ActionsBlockingCorruption { get; set; }
 
     /// <summary>The last exception that the state machine threw while applying commands.</summary>
     internal Exception? MachineFailure { get; set; }
@@ -122,8 +122,8 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>The formats that the current or last process supports.</summary>
     internal LogFormatRange ProcessFormats { get; private set; } = LogFormatRange.First;
 
-    /// <summary>The pool for the process's proposals; see <see cref="SimulatedProcess.Envelopes"/>.</summary>
-    internal EnvelopePool? Envelopes => _process?.Envelopes;
+    /// <summary>The pool for the process's proposals; see <see cref="SimulatedProcess.EnvelopePool"/>.</summary>
+    internal EnvelopePool? EnvelopePool => _process?.EnvelopePool;
 
     bool INetworkMember.ServesSnapshots => _process is { ServesSnapshots: true };
 
@@ -157,9 +157,9 @@ public sealed class SimulatedNode : INetworkMember
         bool wasUp = IsUp;
         EndProcess("kill");
         Disk.Kill();
-        long boot = BootNumber;
+        long bootNumber = BootNumber;
         foreach (SimulatedNode other in _cluster.Nodes.Where(other => wasUp && other != this))
-            _cluster.Network.Close(Id, other.Id, () => BootNumber == boot);
+            _cluster.Network.CloseConnectionOnExit(Id, other.Id, () => BootNumber == bootNumber);
     }
 
     /// <summary>
@@ -216,7 +216,7 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>Proposes a command at this member, which must be up.</summary>
     public SimulatedProposal Propose(ReadOnlySpan<byte> payload)
     {
-        SimulatedProposal proposal = new(payload, Envelopes);
+        SimulatedProposal proposal = new(payload, EnvelopePool);
         _process?.HandleInputNow(proposal);
         return proposal;
     }
@@ -253,17 +253,17 @@ public sealed class SimulatedNode : INetworkMember
     internal void SwapVolume()
     {
         Crash();
-        if (_unmounted is { } original)
+        if (_unmountedDisk is { } original)
         {
-            ((Disk, Incarnation), _unmounted) = (original, null);
+            ((Disk, Incarnation), _unmountedDisk) = (original, null);
             return;
         }
-        _unmounted = (Disk, Incarnation);
+        _unmountedDisk = (Disk, Incarnation);
         (Disk, Incarnation) = (new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults }, 0);
     }
 
     /// <summary>Takes the member down, and replaces the content of its disk with the given files.</summary>
-    internal void Restore(IReadOnlyDictionary<string, byte[]> files)
+    internal void RestoreDisk(IReadOnlyDictionary<string, byte[]> files)
     {
         long incarnation = Incarnation;
         Wipe(_joinsExisting);
@@ -284,10 +284,10 @@ public sealed class SimulatedNode : INetworkMember
     void INetworkMember.ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
         _process?.ReceiveDatagram(from, group, datagram);
 
-    void INetworkMember.OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed) =>
-        _process!.OpenSnapshot(group, atLeast, opened, failed);
+    void INetworkMember.OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> onOpened, Action onFailed) =>
+        _process!.OpenSnapshot(group, atLeast, onOpened, onFailed);
 
-    void INetworkMember.Serve(Action work)
+    void INetworkMember.RunForPeer(Action work)
     {
         if (IsUp)
             RunDiskWork(work);
@@ -326,7 +326,7 @@ public sealed class SimulatedNode : INetworkMember
         BootNumber++;
         ProcessFormats = Formats;
         StartFailure = null;
-        SimulatedProcess process = new(_cluster, this, _isInitial && !_joinsExisting, _random.Fork($"process {BootNumber}"));
+        SimulatedProcess process = new(_cluster, this, _isInitialMember && !_joinsExisting, _random.Fork($"process {BootNumber}"));
         _process = process;
         process.Begin();
     }
@@ -337,7 +337,7 @@ public sealed class SimulatedNode : INetworkMember
             _cluster.TraceEvent(Id, cause);
         _process?.End();
         if (_process is not null && ProcessExited is { } onExited)
-            _cluster.Events.After(0, onExited);
+            _cluster.Events.ScheduleAfter(0, onExited);
         _process = null;
         BootNumber++;
         _cluster.Checks.OnCrashed(Id);

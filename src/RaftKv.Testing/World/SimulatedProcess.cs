@@ -22,11 +22,11 @@ internal sealed class SimulatedProcess
 {
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedNode _node;
-    private readonly ProcessProbe _probe;
-    private readonly HostParts _host;
-    private readonly GroupParts _group;
+    private readonly SimulationNodeProbe _probe;
+    private readonly HostRuntime _host;
+    private readonly GroupRuntime _group;
     private readonly Queue<Action> _deferredWork = new();
-    private TransportSetup _transport = null!;
+    private TransportSetup _transportSetup = null!;
     private bool _hasEnded;
 
     /// <summary>Opens what the member's disk holds.</summary>
@@ -37,31 +37,31 @@ internal sealed class SimulatedProcess
     public SimulatedProcess(SimulatedCluster cluster, SimulatedNode node, bool isInitial, SplittableRandom random)
     {
         (_cluster, _node) = (cluster, node);
-        Scheduler = new ProcessScheduler(cluster, node, this, random.Fork("scheduler"));
-        _probe = new ProcessProbe(cluster, node, this);
-        RaftNodeOptions options = cluster.Options.ForNode(node, isInitial, Scheduler, _probe, setup =>
+        Scheduler = new SimulatedProcessScheduler(cluster, node, this, random.Fork("scheduler"));
+        _probe = new SimulationNodeProbe(cluster, node, this);
+        RaftNodeOptions options = cluster.Options.CreateNodeOptions(node, isInitial, Scheduler, _probe, setup =>
         {
-            _transport = setup;
+            _transportSetup = setup;
             return new SimulatedTransport(cluster, node, this);
         });
         DataDirectory directory = DataDirectory.Acquire(node.Disk.Root, owns: false);
         WriteAheadLog log = OpenLog(directory.Root);
-        _host = new HostParts(options, directory, log.Identity, log, null, []) { Envelopes = new EnvelopePool(poisons: true) };
+        _host = new HostRuntime(options, directory, log.Identity, log, null, []) { Envelopes = new EnvelopePool(poisons: true) };
 
         // A meter stays registered until it is disposed of, and would keep every simulated process alive.
         _host.Metrics.Dispose();
-        _group = new GroupParts(default, options.AllMembers(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
-        Requests = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
-        for (int number = 0; isInitial && number < cluster.Options.ExtraGroups; number++)
+        _group = new GroupRuntime(default, options.AllMembers(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
+        RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
+        for (int number = 0; isInitial && number < cluster.Options.ExtraGroupCount; number++)
         {
-            RaftNodeOptions unprobed = cluster.Options.ForNode(node, isInitial, Scheduler, probe: null, openTransport: null);
-            ExtraGroups.Add(new ExtraGroup(number, cluster, node, _host, unprobed, random.Fork($"group {number}")));
+            RaftNodeOptions optionsWithoutProbe = cluster.Options.CreateNodeOptions(node, isInitial, Scheduler, probe: null, openTransport: null);
+            ExtraGroups.Add(new ExtraRaftGroup(number, cluster, node, _host, optionsWithoutProbe, random.Fork($"group {number}")));
         }
         if (ExtraGroups.Count > 0)
-            _host.ShareLog();
+            _host.EnableSharedLogCompaction();
     }
 
-    public List<ExtraGroup> ExtraGroups { get; } = [];
+    public List<ExtraRaftGroup> ExtraGroups { get; } = [];
 
     public NodeDriver Driver => _group.Driver;
 
@@ -71,12 +71,12 @@ internal sealed class SimulatedProcess
 
     public WriteAheadLog Log => _host.Log;
 
-    public SimulatedRaftNode Requests { get; }
+    public SimulatedRaftNode RaftNode { get; }
 
-    public ProcessScheduler Scheduler { get; }
+    public SimulatedProcessScheduler Scheduler { get; }
 
     /// <summary>The memory pool for proposals. Returned memory is overwritten, to expose any use after release.</summary>
-    public EnvelopePool? Envelopes => _group.Envelopes;
+    public EnvelopePool? EnvelopePool => _group.Envelopes;
 
     public bool IsPaused { get; private set; }
 
@@ -88,7 +88,7 @@ internal sealed class SimulatedProcess
     public void Begin()
     {
         _cluster.TraceEvent(_node.Id, "start");
-        _cluster.StateVerdictReached?.Invoke(_node, StateVerdict.Opened);
+        _cluster.OnStateEvent?.Invoke(_node, StateMachineEventKind.Opened);
         _host.Start();
         _group.Start();
         ExtraGroups.ForEach(static group => group.Start());
@@ -98,7 +98,7 @@ internal sealed class SimulatedProcess
     public void End()
     {
         _hasEnded = true;
-        Requests.End();
+        RaftNode.OnProcessEnded();
     }
 
     /// <summary>Writes what is queued for the log, and closes it.</summary>
@@ -109,7 +109,7 @@ internal sealed class SimulatedProcess
         _host.Log.Dispose();
     }
 
-    public void CheckDurableBeforeSend(Message message) => _probe.Check(() => DurableBeforeSendCheck.Require(message, _host.Log));
+    public void CheckDurableBeforeSend(Message message) => _probe.Check(() => DurableBeforeSendChecker.Verify(message, _host.Log));
 
     public void Pause()
     {
@@ -142,17 +142,17 @@ internal sealed class SimulatedProcess
     public void PostInput(GroupId group, NodeInput input) => RunOrDefer(() => _host.Loop.Post(group, input));
 
     /// <summary>Delivers a message. A paused process gets it when it resumes.</summary>
-    public void Receive(Message message) => RunOrDefer(() => _ = _transport.Receiver.ReceiveAsync([message], CancellationToken.None).AsTask());
+    public void Receive(Message message) => RunOrDefer(() => _ = _transportSetup.Receiver.ReceiveAsync([message], CancellationToken.None).AsTask());
 
     /// <summary>Delivers a datagram. A paused process gets it when it resumes.</summary>
     public void ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
-        RunOrDefer(() => _transport.Receiver.DatagramHeard(from, group, datagram));
+        RunOrDefer(() => _transportSetup.Receiver.DatagramHeard(from, group, datagram));
 
     /// <summary>Opens a snapshot for another member. For tests of the transport alone, the state machine may serve one itself.</summary>
-    public void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed) => Requests.Forward(
+    public void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed) => RaftNode.CallInProcess(
         () => Machine is ISnapshotSource source
             ? new ValueTask<ISnapshotReader?>(source.Open(group, atLeast))
-            : new ValueTask<ISnapshotReader?>(((HostSnapshots)_transport.Snapshots).OpenAsync(group, atLeast)),
+            : new ValueTask<ISnapshotReader?>(((HostSnapshotSource)_transportSetup.Snapshots).OpenAsync(group, atLeast)),
         WriteOutcome.NotApplied,
         opened,
         _ => failed());

@@ -57,14 +57,14 @@ internal sealed class SimulatedRaftNode(
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => runtime.ReceiveDatagrams(receiver);
 
     /// <summary>Makes a call inside the process, as soon as it is not paused. Exactly one of the callbacks runs, as a later event.</summary>
-    public void Forward<T>(Func<ValueTask<T>> call, WriteOutcome outcomeOfCrash, Action<T> succeeded, Action<Exception> failed)
+    public void CallInProcess<T>(Func<ValueTask<T>> call, WriteOutcome outcomeOfCrash, Action<T> onSuccess, Action<Exception> onFailure)
     {
         if (_finalStatus?.StopReason is { } stopReason)
         {
-            ScheduleResponse(() => failed(Failure(stopReason, WriteOutcome.NotApplied)));
+            ScheduleResponse(() => onFailure(Failure(stopReason, WriteOutcome.NotApplied)));
             return;
         }
-        LinkedListNode<Action<RaftKvException>> request = _inFlight.AddLast(reason => failed(Failure(reason, outcomeOfCrash)));
+        LinkedListNode<Action<RaftKvException>> request = _inFlight.AddLast(reason => onFailure(Failure(reason, outcomeOfCrash)));
         process.RunOrDefer(() => _ = RunCallAsync());
 
         async Task RunCallAsync()
@@ -73,11 +73,11 @@ internal sealed class SimulatedRaftNode(
             try
             {
                 T result = await call().InPlace();
-                respond = () => succeeded(result);
+                respond = () => onSuccess(result);
             }
             catch (Exception failure)
             {
-                respond = () => failed(failure);
+                respond = () => onFailure(failure);
             }
             if (process.HasEnded)
                 return;
@@ -87,7 +87,7 @@ internal sealed class SimulatedRaftNode(
     }
 
     /// <summary>Fails the requests in flight when the process has ended.</summary>
-    public void End()
+    public void OnProcessEnded()
     {
         RaftNodeStatus last = runtime.Status;
         RaftKvException exitError = new("The member's simulated process is no longer running.", WriteOutcome.NotApplied)
@@ -121,33 +121,36 @@ internal sealed class SimulatedRaftNode(
     private Task<RaftKvException?> StoppedAsync()
     {
         TaskCompletionSource<RaftKvException?> stopped = new();
-        Forward(() => new ValueTask<RaftKvException?>(runtime.Stopped), WriteOutcome.NotApplied, stopped.SetResult, _ =>
+        CallInProcess(() => new ValueTask<RaftKvException?>(runtime.Stopped), WriteOutcome.NotApplied, stopped.SetResult, _ =>
             stopped.SetResult(_finalStatus!.StopReason));
         return stopped.Task;
     }
 
     private Task<T> WriteAsync<T>(ReadOnlyMemory<byte> payload, Func<ReadOnlyMemory<byte>, ValueTask<T>> write)
     {
-        cluster.Proposing?.Invoke(payload);
+        cluster.OnProposing?.Invoke(payload);
         // Copy the payload if the process is paused. It makes the call later, when the caller may have reused that memory.
         ReadOnlyMemory<byte> command = process.IsPaused ? payload.ToArray() : payload;
         if (Status.StopReason is not null || cluster.NowMicros >= node.OverloadedUntilMicros)
             return CallAsync(() => write(command), WriteOutcome.Unknown);
-        RaftKvException overload = new("The memory budget for requests is exhausted.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+        RaftKvException overloadError = new("The memory budget for requests is exhausted.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
         if (!random.Chance(BusyChance))
         {
-            Forward(() => write(command), WriteOutcome.Unknown, static _ => { }, static _ => { });
-            overload = new RaftKvException("The request did not complete before its deadline.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout };
+            CallInProcess(() => write(command), WriteOutcome.Unknown, static _ => { }, static _ => { });
+            overloadError = new RaftKvException("The request did not complete before its deadline.", WriteOutcome.Unknown)
+            {
+                Error = RaftKvError.Timeout,
+            };
         }
-        return CallAsync(() => ValueTask.FromException<T>(overload), WriteOutcome.Unknown);
+        return CallAsync(() => ValueTask.FromException<T>(overloadError), WriteOutcome.Unknown);
     }
 
     private Task<T> CallAsync<T>(Func<ValueTask<T>> call, WriteOutcome outcomeOfCrash = WriteOutcome.NotApplied)
     {
         TaskCompletionSource<T> response = new();
-        Forward(call, outcomeOfCrash, response.SetResult, response.SetException);
+        CallInProcess(call, outcomeOfCrash, response.SetResult, response.SetException);
         return response.Task;
     }
 
-    private void ScheduleResponse(Action respond) => cluster.Events.After(0, respond);
+    private void ScheduleResponse(Action respond) => cluster.Events.ScheduleAfter(0, respond);
 }

@@ -23,7 +23,7 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
     public void Send(Message message)
     {
         if (message.Group == default)
-            cluster.Checks.Elections.OnSend(message);
+            cluster.Checks.ElectionChecker.OnSend(message);
         process.CheckDurableBeforeSend(message);
         Network?.Send(message);
     }
@@ -49,7 +49,7 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
     }
 
     public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) =>
-        Network?.Fetch(node.Id, group, order, sink, work =>
+        Network?.StartSnapshotFetch(node.Id, group, order, sink, work =>
         {
             if (!process.HasEnded)
                 node.RunDiskWork(() => RunSinkCall(group, order.From, sink, work));

@@ -30,7 +30,7 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
         entry, result, reason);
 
     /// <summary>Logs an action at the level of key writes, whatever its result.</summary>
-    public void RecordRoutine(AuditEntry entry, AuditResult result, string reason) => Write(Routine, entry, result, reason);
+    public void RecordAtDebugLevel(AuditEntry entry, AuditResult result, string reason) => Write(Routine, entry, result, reason);
 
     /// <summary>Logs an action that has thrown an exception.</summary>
     public void Record(AuditEntry entry, Exception failure) => Record(
@@ -43,8 +43,9 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
     private void Write(
         Action<ILogger, string, string, string, string, string, string, string, string, string> log, AuditEntry entry, AuditResult result,
         string reason) => log(
-            _logger, AuditTarget.Escape(entry.Action), result.ToString(), AuditTarget.Escape(entry.User ?? ""),
-            AuditTarget.Escape(entry.Account ?? ""), entry.Remote, entry.Via, member(), AuditTarget.Escape(reason), entry.Target.ToString());
+            _logger, AuditTargetBuilder.Escape(entry.Action), result.ToString(), AuditTargetBuilder.Escape(entry.User ?? ""),
+            AuditTargetBuilder.Escape(entry.OsAccount ?? ""), entry.RemoteAddress, entry.SourceInterface, member(), AuditTargetBuilder.Escape(reason),
+            entry.Target.ToString());
 
     [LoggerMessage(250, LogLevel.Information, MessageTemplate)]
     private static partial void Succeeded(

@@ -2,15 +2,15 @@ namespace RaftKv.Calls;
 
 /// <summary>The request timeout of a member or a client.</summary>
 /// <param name="Time">The clock.</param>
-/// <param name="Length">How long a call may take.</param>
+/// <param name="Duration">How long a call may take.</param>
 /// <param name="FindOutage">Returns why no request can be served now, or null if no reason is known.</param>
-internal sealed record CallTimeout(TimeProvider Time, TimeSpan Length, Func<RaftKvException?>? FindOutage = null)
+internal sealed record CallTimeout(TimeProvider Time, TimeSpan Duration, Func<RaftKvException?>? FindOutage = null)
 {
     /// <summary>Starts the deadline of a call.</summary>
-    public StoreCallDeadline Begin() => new(this, Time.GetTimestamp());
+    public StoreCallDeadline StartDeadline() => new(this, Time.GetTimestamp());
 
     /// <summary>Creates the error for a call whose deadline has passed.</summary>
-    public RaftKvException Exceeded(WriteOutcome outcome) => outcome == WriteOutcome.Unknown
+    public RaftKvException CreateTimeoutError(WriteOutcome outcome) => outcome == WriteOutcome.Unknown
         ? new RaftKvException("The deadline passed; the write may still happen.", outcome) { Error = RaftKvError.Timeout }
         : FindOutage?.Invoke()
             ?? new RaftKvException("The cluster did not respond before the deadline; nothing was changed.", outcome) { Error = RaftKvError.Timeout };

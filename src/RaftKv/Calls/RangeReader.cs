@@ -43,14 +43,14 @@ public sealed class RangeReader : IDisposable
     public bool More { get; private set; }
 
     /// <summary>Counts the keys in the range, ignoring the limit and the revision filters.</summary>
-    public long Count() => _count ??= Find(Queries.Count(_keys, _options.Revision)).Count;
+    public long Count() => _count ??= RunQuery(MvccQueries.Count(_keys, _options.Revision)).Count;
 
     /// <summary>Reads the next pairs. It returns at least one pair, unless none are left.</summary>
     /// <param name="bytesMax">The maximum size of the result, counting keys, values and 64 bytes per pair.</param>
     public IReadOnlyList<KeyValue> Read(int bytesMax)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(bytesMax);
-        return Queries.ToPairs(Next(_options.KeysOnly, bytesMax));
+        return MvccQueries.ToPairs(ReadNextPage(_options.KeysOnly, bytesMax));
     }
 
     /// <summary>Reads the next pairs into a buffer, which allocates less. The pairs are valid until you reuse the buffer.</summary>
@@ -60,7 +60,7 @@ public sealed class RangeReader : IDisposable
     public IReadOnlyList<KeyValue> Read(Memory<byte> buffer)
     {
         ArgumentOutOfRangeException.ThrowIfZero(buffer.Length, nameof(buffer));
-        return Queries.ToPairs(Next(_options.KeysOnly, buffer.Length, buffer));
+        return MvccQueries.ToPairs(ReadNextPage(_options.KeysOnly, buffer.Length, buffer));
     }
 
     /// <summary>Visits the remaining pairs without reading their values, so that you can compute the total size in advance.</summary>
@@ -70,8 +70,8 @@ public sealed class RangeReader : IDisposable
         ArgumentNullException.ThrowIfNull(visit);
         while (!IsDone)
         {
-            foreach (Storage.Mvcc.KeyValue pair in Next(keysOnly: true, SkimBatchBytes))
-                visit(Queries.ToPair(pair), _options.KeysOnly ? 0 : (int)pair.ValueLength);
+            foreach (Storage.Mvcc.KeyValue pair in ReadNextPage(keysOnly: true, SkimBatchBytes))
+                visit(MvccQueries.ToPair(pair), _options.KeysOnly ? 0 : (int)pair.ValueLength);
         }
     }
 
@@ -81,12 +81,12 @@ public sealed class RangeReader : IDisposable
     /// <summary>Releases the snapshot.</summary>
     public void Dispose() => _view.Dispose();
 
-    private IReadOnlyList<Storage.Mvcc.KeyValue> Next(bool keysOnly, int bytesMax, Memory<byte> buffer = default)
+    private IReadOnlyList<Storage.Mvcc.KeyValue> ReadNextPage(bool keysOnly, int bytesMax, Memory<byte> buffer = default)
     {
         if (_remainingRange is not { } rest)
             return [];
         long limit = _options.Limit > 0 ? _options.Limit - _returnedCount : 0;
-        Storage.Mvcc.RangeResult part = Find(Queries.NextPage(rest, _options, limit, keysOnly, bytesMax, buffer));
+        Storage.Mvcc.RangeResult part = RunQuery(MvccQueries.NextPage(rest, _options, limit, keysOnly, bytesMax, buffer));
         _returnedCount += part.Items.Count;
         _remainingRange = part.IsCut ? rest.After(part.Items[^1].Key) : null;
         More = part is { IsCut: false, More: true };
@@ -95,7 +95,7 @@ public sealed class RangeReader : IDisposable
         return part.Items;
     }
 
-    private Storage.Mvcc.RangeResult Find(RangeQuery query) => _reader.Use(store => store == _store
+    private Storage.Mvcc.RangeResult RunQuery(RangeQuery query) => _reader.WithStore(store => store == _store
         ? ThrowIfDropped(_view.Range(query))
         : throw new RaftKvException(
             "The range read was interrupted, because the store was replaced by a snapshot from another member.", WriteOutcome.NotApplied)
@@ -107,7 +107,7 @@ public sealed class RangeReader : IDisposable
     private Storage.Mvcc.RangeResult ThrowIfDropped(Storage.Mvcc.RangeResult found)
     {
         if (!_options.KeysOnly)
-            DroppedValues.ThrowIfDropped(_view, _options.Revision, found.Items);
+            DroppedValueDetector.ThrowIfDropped(_view, _options.Revision, found.Items);
         return found;
     }
 }

@@ -10,36 +10,37 @@ namespace RaftKv.Calls;
 internal readonly struct StoreCallDeadline(CallTimeout? timeout, long start)
 {
     // A step that starts within this share of the timeout relies on its own timeout.
-    private const double EarlyFraction = 0.02;
+    private const double JustStartedFraction = 0.02;
 
     /// <summary>The time until the deadline. It is negative afterward.</summary>
-    public TimeSpan Remaining => timeout is null ? TimeSpan.MaxValue : timeout.Length - timeout.Time.GetElapsedTime(start);
+    public TimeSpan Remaining => timeout is null ? TimeSpan.MaxValue : timeout.Duration - timeout.Time.GetElapsedTime(start);
 
-    private bool IsEarly => timeout is null || timeout.Time.GetElapsedTime(start) < timeout.Length * EarlyFraction;
+    private bool HasJustStarted => timeout is null || timeout.Time.GetElapsedTime(start) < timeout.Duration * JustStartedFraction;
 
     /// <summary>Waits for a step that changes nothing for the caller, at most until the deadline.</summary>
-    public ValueTask Limit(ValueTask step) => step.IsCompleted || IsEarly ? step : WaitAsync(step.AsTask(), WriteOutcome.NotApplied);
+    public ValueTask WithDeadline(ValueTask step) => step.IsCompleted || HasJustStarted ? step : WaitAsync(step.AsTask(), WriteOutcome.NotApplied);
 
     /// <summary>Waits for a step, at most until the deadline.</summary>
     /// <param name="step">The step.</param>
     /// <param name="outcome">The call's outcome if the deadline passes first.</param>
-    public ValueTask<T> Limit<T>(ValueTask<T> step, WriteOutcome outcome) => step.IsCompleted || IsEarly ? step : ResultAsync(step.AsTask(), outcome);
+    public ValueTask<T> WithDeadline<T>(ValueTask<T> step, WriteOutcome outcome) =>
+        step.IsCompleted || HasJustStarted ? step : WaitForResultAsync(step.AsTask(), outcome);
 
     /// <summary>Proposes a command, and waits for its result at most until the deadline. The payload must stay valid until then.</summary>
     public ValueTask<CommandResult> ProposeAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
-        IsEarly ? node.ProposeAsync(payload, cancellationToken) : ProposeLateAsync(node, payload, cancellationToken);
+        HasJustStarted ? node.ProposeAsync(payload, cancellationToken) : ProposeWithDeadlineAsync(node, payload, cancellationToken);
 
     // An abandoned proposal has an unknown outcome. Waiting for a leader first keeps the outcome NotApplied if there is none.
-    private async ValueTask<CommandResult> ProposeLateAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
+    private async ValueTask<CommandResult> ProposeWithDeadlineAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
     {
         if (node.Leader is null && node.Status.StopReason is null)
             await WaitAsync(node.WaitForLeaderAsync(cancellationToken), WriteOutcome.NotApplied).InPlace();
         if (Remaining <= TimeSpan.Zero)
-            throw timeout!.Exceeded(WriteOutcome.NotApplied);
-        return await Limit(node.ProposeAsync(payload, cancellationToken), WriteOutcome.Unknown).InPlace();
+            throw timeout!.CreateTimeoutError(WriteOutcome.NotApplied);
+        return await WithDeadline(node.ProposeAsync(payload, cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
-    private async ValueTask<T> ResultAsync<T>(Task<T> step, WriteOutcome outcome)
+    private async ValueTask<T> WaitForResultAsync<T>(Task<T> step, WriteOutcome outcome)
     {
         await WaitAsync(step, outcome).InPlace();
         return await step.InPlace();
@@ -55,7 +56,7 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long start)
         {
             // Observe the abandoned step's failure, so that it raises no UnobservedTaskException.
             _ = step.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-            throw timeout!.Exceeded(outcome);
+            throw timeout!.CreateTimeoutError(outcome);
         }
     }
 }

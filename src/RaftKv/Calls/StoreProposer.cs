@@ -13,10 +13,11 @@ namespace RaftKv.Calls;
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
 /// state machine recognizes its <see cref="SessionStamp"/>.
 /// </summary>
-internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdmission admission, CallTimeout timeout, long requestBytesMax)
+internal sealed class StoreProposer(
+    IRaftNode node, StoreRequestValidator rules, WriteAdmissionController admission, CallTimeout timeout, long inFlightBytesMax)
 {
     // Smaller commands do not count toward the memory limit for requests, so that limit never rejects them.
-    private const int LargeBytesMin = 16 * 1024;
+    private const int LargeCommandBytesMin = 16 * 1024;
 
     // How long to wait for a format. A new cluster activates its newest format only after its members have contacted each other.
     private static readonly TimeSpan _formatWaitMax = TimeSpan.FromSeconds(1);
@@ -30,7 +31,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     private volatile bool _hasFormatWaitExpired;
 
     // The total size of the large commands that are encoded and still await their results.
-    private long _largeBytes;
+    private long _largeCommandBytesInFlight;
 
     /// <summary>
     /// Runs before each proposal, and may delay it. It is set after construction, because the component that provides it depends on this proposer.
@@ -40,7 +41,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     /// <summary>The maximum encoded size of a command.</summary>
     public int RequestBytesMax => rules.RequestBytesMax;
 
-    /// <inheritdoc cref="WriteAdmission.RefusesPuts"/>
+    /// <inheritdoc cref="WriteAdmissionController.RefusesPuts"/>
     public bool RefusesPuts => admission.RefusesPuts;
 
     /// <summary>Validates and runs an operation. Throws if the state machine rejects it.</summary>
@@ -61,11 +62,11 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     /// </remarks>
     public async ValueTask<long> OpenSessionAsync(CancellationToken cancellationToken)
     {
-        StoreCallDeadline deadline = timeout.Begin();
+        StoreCallDeadline deadline = timeout.StartDeadline();
         await RequireFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
-        SessionStamp first = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, IsNew: true);
+        SessionStamp first = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, CreatesSession: true);
         OperationCommand empty = new(Operation.Nested(Transaction.Always()));
-        await deadline.Limit(ProposeAsync(empty, null, EnsureApplied, cancellationToken, first), WriteOutcome.NotApplied).InPlace();
+        await deadline.WithDeadline(ProposeAsync(empty, null, EnsureApplied, cancellationToken, first), WriteOutcome.NotApplied).InPlace();
         return first.Session;
     }
 
@@ -81,10 +82,10 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         if (operation.HasTimeToLive)
             throw new InvalidRequestException(RequestError.Contradiction, "WriteOnceAsync does not support TimeToLive. Attach the key to a lease.");
         // Slot 0 is reserved for the write that opened the session.
-        SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, IsNew: false);
+        SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, CreatesSession: false);
         return ProposeAsync(
             new OperationCommand(operation), operation,
-            static result => result.Status == StoreStatus.SessionForgotten ? null : EnsureApplied(result).Operation, cancellationToken, stamp);
+            static result => result.Status == StoreCommandStatus.SessionForgotten ? null : EnsureApplied(result).Operation, cancellationToken, stamp);
     }
 
     /// <summary>Runs a command. Throws if the state machine rejects it.</summary>
@@ -96,7 +97,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     public ValueTask<StoreResult> ProposeAsync(StoreCommand command, CancellationToken cancellationToken) =>
         ProposeAsync(command, null, static result => result, cancellationToken);
 
-    // Kept as one method, because each nested async call would allocate an object per write. A remote caller supplies its own stamp in `given`.
+    // Kept as one method, because each nested async call would allocate an object per write. A remote caller supplies its own stamp in `callerStamp`.
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<T> ProposeAsync<T>(
         StoreCommand command, Operation? toValidate, Func<StoreResult, T> convert, CancellationToken cancellationToken,
@@ -106,10 +107,12 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         if (toValidate is not null)
             rules.Check(toValidate);
         bool isAdmitted = admission.TryAdmit(command);
-        StoreCallDeadline deadline = timeout.Begin();
-        for (int round = 0; ; round++)
+        StoreCallDeadline deadline = timeout.StartDeadline();
+        for (int attempt = 0; ; attempt++)
         {
-            SessionStamp stamp = hasCallerStamp || node.Status.ActiveFormat.Machine < MachineFormat.Second ? callerStamp : _session.Take() ?? default;
+            SessionStamp stamp = hasCallerStamp || node.Status.ActiveFormat.Machine < MachineFormat.Second
+                ? callerStamp
+                : _session.AcquireSlot() ?? default;
             (bool hasResult, bool shouldPause) = (false, false);
 
             // This call owns the buffer and can return it to the pool, because the node copies the payload on each proposal.
@@ -119,13 +122,13 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
             {
                 ReadOnlyMemory<byte> payload = Encode(command, writer, hasCallerStamp, ref stamp, ref reservedBytes);
                 if (hasCallerStamp && stamp.Session == 0)
-                    return convert(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
+                    return convert(new StoreResult { Status = StoreCommandStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (!isAdmitted)
-                    await admission.WaitForRoomAsync(command, deadline.Remaining, cancellationToken).InPlace();
+                    await admission.WaitForSpaceAsync(command, deadline.Remaining, cancellationToken).InPlace();
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
-                    await deadline.Limit(RequireFormatAsync(payload.Span[0], cancellationToken)).InPlace();
-                if (BeforeProposal is { } delay)
-                    await deadline.Limit(delay(command, cancellationToken)).InPlace();
+                    await deadline.WithDeadline(RequireFormatAsync(payload.Span[0], cancellationToken)).InPlace();
+                if (BeforeProposal is { } beforeProposal)
+                    await deadline.WithDeadline(beforeProposal(command, cancellationToken)).InPlace();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try
@@ -136,7 +139,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
                 {
                     (result, mayHaveRun) = await RetryAsync(payload, stamp, failure, deadline, cancellationToken).InPlace();
                 }
-                hasResult = result.Status != StoreStatus.SessionForgotten;
+                hasResult = result.Status != StoreCommandStatus.SessionForgotten;
                 if (!hasResult && !hasCallerStamp)
                     shouldPause = !_session.Renew(stamp.Session);
                 if (IsFinal(result, payload, hasCallerStamp, mayHaveRun, deadline))
@@ -152,11 +155,11 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
             {
                 _writers.Return(writer);
                 if (reservedBytes > 0)
-                    Interlocked.Add(ref _largeBytes, -reservedBytes);
+                    Interlocked.Add(ref _largeCommandBytesInFlight, -reservedBytes);
                 if (stamp.Session != 0 && !hasCallerStamp)
-                    _session.Return(stamp, hasResult);
+                    _session.ReleaseSlot(stamp, hasResult);
             }
-            if (shouldPause && round > 0)
+            if (shouldPause && attempt > 0)
                 await PauseAsync(_pauseMin, cancellationToken).InPlace();
         }
     }
@@ -164,19 +167,23 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     // Returns false if the command changed nothing and produced no usable response. It must then be proposed again as a new write.
     private bool IsFinal(in StoreResult result, ReadOnlyMemory<byte> payload, bool hasCallerStamp, bool mayHaveRun, StoreCallDeadline deadline)
     {
-        bool isEvicted = result.Status == StoreStatus.SessionForgotten;
+        bool isEvicted = result.Status == StoreCommandStatus.SessionForgotten;
         if (isEvicted && mayHaveRun)
-            throw UnknownOutcome("The write cannot be retried safely, because the cluster no longer has its session; it may have happened.", null);
-        if (result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unknown }
-            && Decode(payload) is OperationCommand run && !TransactionWrites.AlwaysWrites(run.Operation))
         {
-            throw TooLarge("The transaction has run, but its response was too large to keep; the transaction may have taken either branch.",
+            throw UnknownOutcomeError(
+                "The write cannot be retried safely, because the cluster no longer has its session; it may have happened.", null);
+        }
+        if (result is { Status: StoreCommandStatus.AppliedUnanswered, Effect: WriteEffect.Unknown }
+            && Decode(payload) is OperationCommand operationCommand && !TransactionWriteAnalyzer.AlwaysWrites(operationCommand.Operation))
+        {
+            throw ResponseTooLargeError(
+                "The transaction has run, but its response was too large to keep; the transaction may have taken either branch.",
                 WriteOutcome.Unknown);
         }
-        if (hasCallerStamp || !(isEvicted || result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unchanged }))
+        if (hasCallerStamp || !(isEvicted || result is { Status: StoreCommandStatus.AppliedUnanswered, Effect: WriteEffect.Unchanged }))
             return true;
         if (deadline.Remaining <= TimeSpan.Zero)
-            throw Refusal(RaftKvError.Busy, "The cluster was too busy to run the write before the deadline; nothing was changed.");
+            throw NotAppliedError(RaftKvError.Busy, "The cluster was too busy to run the write before the deadline; nothing was changed.");
         return false;
     }
 
@@ -196,20 +203,20 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     {
         if (format <= node.Status.ActiveFormat.Machine)
             return;
-        StoreCallDeadline deadline = timeout.Begin();
+        StoreCallDeadline deadline = timeout.StartDeadline();
         await node.ReadBarrierAsync(cancellationToken).InPlace();
         (TimeSpan waited, long applied) = (TimeSpan.Zero, node.Status.Applied.Value);
         while (format > node.Status.ActiveFormat.Machine)
         {
             // A request timeout may be shorter than the wait. The caller should still learn that the format is the cause.
-            if (_hasFormatWaitExpired || waited > _formatWaitMax || (deadline.Remaining <= _formatPollInterval && waited > timeout.Length / 2))
+            if (_hasFormatWaitExpired || waited > _formatWaitMax || (deadline.Remaining <= _formatPollInterval && waited > timeout.Duration / 2))
             {
                 _hasFormatWaitExpired = true;
                 string message = $"This operation needs format {format} of the store, but format {node.Status.ActiveFormat.Machine} is active. "
                     + "Upgrade all members, and activate the new format.";
                 throw new RaftKvException(message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.FormatNotActive };
             }
-            await deadline.Limit(PauseAsync(_formatPollInterval, cancellationToken)).InPlace();
+            await deadline.WithDeadline(PauseAsync(_formatPollInterval, cancellationToken)).InPlace();
             // If the node has stopped, the barrier throws the reason.
             if (node.Stopped.IsCompleted)
                 await node.ReadBarrierAsync(cancellationToken).InPlace();
@@ -224,26 +231,29 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     /// <summary>Returns the result if the command was applied. Otherwise throws the exception for its status.</summary>
     public static StoreResult EnsureApplied(StoreResult result) => result.Status switch
     {
-        StoreStatus.Applied => result,
-        StoreStatus.Compacted => throw new CompactedException(result.RequestedRevision, result.CompactedRevision),
-        StoreStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
-        StoreStatus.AnswerTooLarge => throw TooLarge($"The response would be larger than {ResponseSize.BytesMax} bytes; nothing was changed."),
-        StoreStatus.AppliedUnanswered when result.Effect == WriteEffect.Unchanged => throw TooLarge(
+        StoreCommandStatus.Applied => result,
+        StoreCommandStatus.Compacted => throw new CompactedException(result.RequestedRevision, result.CompactedRevision),
+        StoreCommandStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
+        StoreCommandStatus.AnswerTooLarge => throw ResponseTooLargeError(
+            $"The response would be larger than {ResponseSizeCalculator.BytesMax} bytes; nothing was changed."),
+        StoreCommandStatus.AppliedUnanswered when result.Effect == WriteEffect.Unchanged => throw ResponseTooLargeError(
             "The write has changed nothing. Its response is unavailable, because it was too large to keep.",
-            inner: Refusal(RaftKvError.Busy, "Send it again as a new write.")),
-        StoreStatus.AppliedUnanswered => throw TooLarge("The write has happened, but its response was too large to keep.", WriteOutcome.Applied),
-        StoreStatus.GivenUp => throw new RaftKvException(
+            inner: NotAppliedError(RaftKvError.Busy, "Send it again as a new write.")),
+        StoreCommandStatus.AppliedUnanswered => throw ResponseTooLargeError(
+            "The write has happened, but its response was too large to keep.", WriteOutcome.Applied),
+        StoreCommandStatus.GivenUp => throw new RaftKvException(
             "A later write has reused this write's session slot, so the result of this write is no longer available.", WriteOutcome.Unknown),
-        StoreStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
-        StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"A lease with the ID {result.RequestedRevision} already exists."),
-        StoreStatus.Alarmed => throw WriteAdmission.Refusal((AlarmKind)result.RequestedRevision),
-        StoreStatus.KeyNotFound => throw Refusal(
+        StoreCommandStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
+        StoreCommandStatus.LeaseTaken => throw NotAppliedError(
+            RaftKvError.LeaseTaken, $"A lease with the ID {result.RequestedRevision} already exists."),
+        StoreCommandStatus.Alarmed => throw WriteAdmissionController.CreateAlarmError((AlarmKind)result.RequestedRevision),
+        StoreCommandStatus.KeyNotFound => throw NotAppliedError(
             RaftKvError.KeyNotFound, "The put has KeepsValue or KeepsLease set, but the key does not exist."),
-        _ => throw Refusal(RaftKvError.Unspecified, "This version of the store does not support the command."),
+        _ => throw NotAppliedError(RaftKvError.Unspecified, "This version of the store does not support the command."),
     };
 
     public static RaftKvException LeaseNotFound(long id) =>
-        Refusal(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
+        NotAppliedError(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
 
     // A request close to the size limit has no room for its session stamp, so it is sent without one.
     private ReadOnlyMemory<byte> Encode(StoreCommand command, FieldWriter writer, bool hasCallerStamp, ref SessionStamp stamp, ref int reservedBytes)
@@ -252,16 +262,19 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         if (writer.Length > rules.RequestBytesMax && stamp.Session != 0)
         {
             if (!hasCallerStamp)
-                _session.Return(stamp, hasResult: false);
+                _session.ReleaseSlot(stamp, hasResult: false);
             stamp = default;
-            writer.Reuse();
+            writer.Reset();
             CommandCodec.Measure(command, writer, stamp);
         }
         rules.CheckSize(writer.Length);
         // Reject rather than wait for memory. The command must be encoded now, because the caller may reuse its buffers after the call returns.
-        reservedBytes = writer.Length < LargeBytesMin ? 0 : (int)writer.Length;
-        if (reservedBytes > 0 && Interlocked.Add(ref _largeBytes, reservedBytes) > requestBytesMax)
-            throw Refusal(RaftKvError.Busy, "Large writes in flight are using all the memory that MemoryBudgetBytes allows for them. Try again.");
+        reservedBytes = writer.Length < LargeCommandBytesMin ? 0 : (int)writer.Length;
+        if (reservedBytes > 0 && Interlocked.Add(ref _largeCommandBytesInFlight, reservedBytes) > inFlightBytesMax)
+        {
+            throw NotAppliedError(
+                RaftKvError.Busy, "Large writes in flight are using all the memory that MemoryBudgetBytes allows for them. Try again.");
+        }
         return CommandCodec.Write(command, writer, stamp);
     }
 
@@ -274,14 +287,15 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         {
             TimeSpan pause = backoff.Next();
             if (deadline.Remaining <= pause || !CanRetry(failure, hasSession))
-                throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? UnknownOutcome(failure.Message, failure) : failure;
+                throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? UnknownOutcomeError(failure.Message, failure) : failure;
             await PauseAsync(pause, cancellationToken).InPlace();
             if (deadline.Remaining <= TimeSpan.Zero)
                 continue;
 
-            // Clear IsNew. An earlier attempt may have created the session. If it was evicted since, recreating it would apply the write twice.
-            if (mayHaveRun && stamp.IsNew)
-                payload = CommandCodec.Write(Decode(payload), stamp = stamp with { IsNew = false });
+            // Clear CreatesSession. An earlier attempt may have created the session. If it was evicted since, recreating it would apply the write
+            // twice.
+            if (mayHaveRun && stamp.CreatesSession)
+                payload = CommandCodec.Write(Decode(payload), stamp = stamp with { CreatesSession = false });
             try
             {
                 return (DecodeResult(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace()), mayHaveRun);
@@ -295,8 +309,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     }
 
     // Ends early if the member stops. Cancels the wait and not the delay, because a canceled delay would continue on the thread pool.
-    private async ValueTask PauseAsync(TimeSpan length, CancellationToken cancellationToken) =>
-        await Task.WhenAny(Task.Delay(length, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
+    private async ValueTask PauseAsync(TimeSpan duration, CancellationToken cancellationToken) =>
+        await Task.WhenAny(Task.Delay(duration, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
 
     // Other errors are permanent, or need another member. A write with an unknown outcome is safe to retry only with a session stamp.
     private static bool CanRetry(RaftKvException failure, bool hasSession) =>
@@ -315,14 +329,15 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         return result;
     }
 
-    private RaftKvException UnknownOutcome(string message, RaftKvException? inner) =>
+    private RaftKvException UnknownOutcomeError(string message, RaftKvException? inner) =>
         new(message, WriteOutcome.Unknown, node.Leader, inner) { Error = inner?.Error ?? RaftKvError.Timeout };
 
-    private static RaftKvException TooLarge(string description, WriteOutcome outcome = WriteOutcome.NotApplied, Exception? inner = null) =>
+    private static RaftKvException ResponseTooLargeError(
+        string description, WriteOutcome outcome = WriteOutcome.NotApplied, Exception? inner = null) =>
         new($"{description} Request less data at once, or do not request the previous values.", outcome, inner: inner)
         {
             Error = RaftKvError.AnswerTooLarge,
         };
 
-    private static RaftKvException Refusal(RaftKvError error, string message) => new(message, WriteOutcome.NotApplied) { Error = error };
+    private static RaftKvException NotAppliedError(RaftKvError error, string message) => new(message, WriteOutcome.NotApplied) { Error = error };
 }

@@ -19,13 +19,13 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     // A page is cut short at this size, so that large values do not make it huge.
     private const long PageBytesMax = 1024 * 1024;
 
-    private static readonly TimeSpan SweepPollPause = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan SweepPollInterval = TimeSpan.FromMilliseconds(10);
 
     // One index per store instance, so that the index is discarded when a state transfer replaces the store.
-    private readonly ConditionalWeakTable<MvccStore, CreationIndex> _indexes = [];
+    private readonly ConditionalWeakTable<MvccStore, CreateRevisionIndex> _indexes = [];
 
     /// <summary>The index of the current store. Use it only inside <see cref="Read"/>.</summary>
-    public CreationIndex Index => _indexes.GetOrCreateValue(machine.Store);
+    public CreateRevisionIndex CreationIndex => _indexes.GetOrCreateValue(machine.Store);
 
     public long RecordGeneration => machine.RecordGeneration;
 
@@ -36,17 +36,17 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     /// <summary>Waits until the store has every acknowledged write, and continues on a thread that is safe for long reads.</summary>
     public ValueTask BarrierAsync(CancellationToken cancellationToken) =>
-        ReadThread.AfterAsync(node.ReadBarrierAsync(cancellationToken), node, cancellationToken);
+        ReadThreadAwaitable.SwitchAfterBarrierAsync(node.ReadBarrierAsync(cancellationToken), node, cancellationToken);
 
     /// <summary>Runs a read on a new snapshot. The result must not refer to the snapshot, which is disposed on return.</summary>
-    public T Read<T>(Func<MvccReadTransaction, T> read) => Use(store =>
+    public T Read<T>(Func<MvccReadTransaction, T> read) => WithStore(store =>
     {
         using MvccReadTransaction snapshot = store.BeginRead();
         return read(snapshot);
     });
 
     /// <summary>Runs a function while the store is protected from being replaced or closed.</summary>
-    public T Use<T>(Func<MvccStore, T> use)
+    public T WithStore<T>(Func<MvccStore, T> use)
     {
         Enter();
         try
@@ -73,7 +73,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     public async Task WaitForSweepAsync(CancellationToken cancellationToken)
     {
         while (machine.Store is { CompactionPending: true } store && CanServe(store))
-            await Task.Delay(SweepPollPause, Scheduler.Of(node.Time), cancellationToken).InPlace();
+            await Task.Delay(SweepPollInterval, Scheduler.Of(node.Time), cancellationToken).InPlace();
     }
 
     /// <summary>Opens an image of the store's current state.</summary>
@@ -99,7 +99,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         try
         {
             Require(node.Status);
-            return machine.Store.TryGet(key, out KeyValueEntry found) ? Queries.ToPair(found) : null;
+            return machine.Store.TryGet(key, out KeyValueEntry found) ? MvccQueries.ToPair(found) : null;
         }
         catch (StorageException damage)
         {
@@ -111,32 +111,32 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
-    public RangeResult Range(KeyRange keys, RangeOptions options) => Range(Queries.Range(keys, options));
+    public RangeResult Range(KeyRange keys, RangeOptions options) => Range(MvccQueries.Range(keys, options));
 
     /// <summary>
     /// Reads the first page of a range. The remaining keys are not counted, because each page would then scan the whole rest of the range.
     /// </summary>
-    public RangeResult Page(KeyRange keys, long revision, int limit, bool keysOnly) =>
-        Range(Queries.Page(keys, revision, limit, keysOnly, PageBytesMax));
+    public RangeResult ReadPage(KeyRange keys, long revision, int limit, bool keysOnly) =>
+        Range(MvccQueries.Page(keys, revision, limit, keysOnly, PageBytesMax));
 
-    public long Count(KeyRange keys, long revision) => Range(Queries.Count(keys, revision)).Count;
+    public long Count(KeyRange keys, long revision) => Range(MvccQueries.Count(keys, revision)).Count;
 
     /// <summary>Waits for a write, and checks that its response contains no dropped value.</summary>
     /// <remarks>The state machine cannot reject such a write, because members of earlier releases would apply it.</remarks>
-    public ValueTask<T> ThrowIfDropped<T>(Operation operation, ValueTask<T> running)
-        where T : OperationResult? => operation.ReadsHistory ? ThrowIfDroppedAsync(operation, running) : running;
+    public ValueTask<T> ThrowIfDropped<T>(Operation operation, ValueTask<T> pendingWrite)
+        where T : OperationResult? => operation.ReadsHistory ? ThrowIfDroppedAsync(operation, pendingWrite) : pendingWrite;
 
-    private async ValueTask<T> ThrowIfDroppedAsync<T>(Operation operation, ValueTask<T> running)
+    private async ValueTask<T> ThrowIfDroppedAsync<T>(Operation operation, ValueTask<T> pendingWrite)
         where T : OperationResult?
     {
-        T result = await running.InPlace();
+        T result = await pendingWrite.InPlace();
         try
         {
-            if (result is null || Read(snapshot => DroppedValues.Find(snapshot, operation, result)) is not { } dropped)
+            if (result is null || Read(snapshot => DroppedValueDetector.FindError(snapshot, operation, result)) is not { } dropped)
                 return result;
             throw dropped;
         }
-        catch (Exception error) when (error is CompactedException or RaftKvException && DroppedValues.HasChanged(result!))
+        catch (Exception error) when (error is CompactedException or RaftKvException && DroppedValueDetector.HasChangedKeys(result!))
         {
             throw new RaftKvException($"The write has happened, but its response is lost. {error.Message}", WriteOutcome.Applied, inner: error)
             {
@@ -147,16 +147,16 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     public uint Hash(long revision, long memoryBytesMax) => Read(snapshot =>
     {
-        RevisionStatus status = snapshot.TryHash(revision, TransientRecords.Read(snapshot), memoryBytesMax, out uint hash);
+        RevisionStatus status = snapshot.TryHash(revision, TransientValueRuleRecords.Read(snapshot), memoryBytesMax, out uint hash);
         Require(status, revision, snapshot);
         return hash;
     });
 
     private RangeResult Range(RangeQuery query) => Read(snapshot =>
     {
-        Storage.Mvcc.RangeResult found = new SnapshotView(snapshot, query.Target == RangeTarget.CreateRevision ? Index : null).Range(query);
+        Storage.Mvcc.RangeResult found = new SnapshotView(snapshot, query.Target == RangeTarget.CreateRevision ? CreationIndex : null).Range(query);
         Require(found.Status, query.Revision, snapshot);
-        return Queries.ToResult(found, snapshot.Revision);
+        return MvccQueries.ToResult(found, snapshot.Revision);
     });
 
     private void Enter()
@@ -181,7 +181,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         if (status.StopReason is { } reason)
             throw new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
         if (status.IsWitness)
-            throw new RaftKvException(WitnessRefusal.Message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.Witness };
+            throw new RaftKvException(WitnessErrorText.Message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.Witness };
         if (status.IsRebuilding)
         {
             throw new RaftKvException("The member's state is being rebuilt from another member.", WriteOutcome.NotApplied, node.Leader)

@@ -11,33 +11,34 @@ internal sealed class StoreSnapshotCopy : IDisposable
 
     private readonly StoreReader _reader;
     private readonly MvccStore _store;
-    private readonly StoreExport _export;
+    private readonly StoreExporter _export;
     private readonly BackupKey? _key;
 
     private StoreSnapshotCopy(StoreReader reader, MvccStore store, bool isDump, BackupKey? key) =>
-        (_reader, _store, _export, _key) = (reader, store, new StoreExport(store.BeginBackup(), isDump), key);
+        (_reader, _store, _export, _key) = (reader, store, new StoreExporter(store.BeginBackup(), isDump), key);
 
     public long Revision => _export.Backup.Revision;
 
     /// <summary>The size of the copy if it is the store's file. For a compressed copy, it is only an estimate.</summary>
-    public long FileBytes => _key is null ? _export.Backup.Length : EncryptedFormat.FileBytes(_export.Backup.Length);
+    public long FileBytes => _key is null ? _export.Backup.Length : EncryptedBackupFormat.FileBytes(_export.Backup.Length);
 
     /// <summary>Takes a checkpoint, and opens it for copying.</summary>
-    public static StoreSnapshotCopy Begin(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? key) => reader.Use(store =>
+    public static StoreSnapshotCopy Begin(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? key) => reader.WithStore(
+        store =>
     {
         machine.Checkpoint();
-        return new StoreSnapshotCopy(reader, store, MachineFormat.CompressesCopies(activeFormat), key);
+        return new StoreSnapshotCopy(reader, store, MachineFormat.CompressesSnapshots(activeFormat), key);
     });
 
     /// <summary>Returns the file in chunks of at most the given size, or of one encrypted part. Each is valid until the next is requested.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> Pieces(int pieceBytes) =>
-        FileEncryptor.Encrypt(_key, EncryptedFormat.SingleFileName, PlainPieces(pieceBytes));
+    public IEnumerable<ReadOnlyMemory<byte>> ReadPieces(int pieceBytes) =>
+        FileEncryptor.Encrypt(_key, EncryptedBackupFormat.StandaloneBackupName, ReadUnencryptedPieces(pieceBytes));
 
     /// <summary>Writes the copy, and returns its length.</summary>
     public async Task<long> WriteAsync(Stream destination, CancellationToken cancellationToken)
     {
         long length = 0;
-        foreach (ReadOnlyMemory<byte> piece in Pieces(PieceBytes))
+        foreach (ReadOnlyMemory<byte> piece in ReadPieces(PieceBytes))
         {
             await destination.WriteAsync(piece, cancellationToken).ConfigureAwait(false);
             length += piece.Length;
@@ -47,7 +48,7 @@ internal sealed class StoreSnapshotCopy : IDisposable
 
     public void Dispose() => _export.Dispose();
 
-    private IEnumerable<ReadOnlyMemory<byte>> PlainPieces(int pieceBytes)
+    private IEnumerable<ReadOnlyMemory<byte>> ReadUnencryptedPieces(int pieceBytes)
     {
         byte[] buffer = new byte[pieceBytes];
         for (long offset = 0; Read(offset, buffer) is > 0 and var count; offset += count)
@@ -55,7 +56,7 @@ internal sealed class StoreSnapshotCopy : IDisposable
     }
 
     // The store may be replaced or closed between two reads, so each read checks it.
-    private int Read(long offset, Memory<byte> piece) => _reader.Use(store =>
+    private int Read(long offset, Memory<byte> piece) => _reader.WithStore(store =>
     {
         if (store != _store)
         {

@@ -5,7 +5,7 @@ namespace RaftKv.Calls;
 /// <summary>The write session of this store instance. It assigns a separate slot to each write in flight.</summary>
 /// <param name="newRandomId">Generates a random session ID.</param>
 /// <remarks>
-/// Only one write of a session may create it (<see cref="SessionStamp.IsNew"/>). If a second one could, it would create the session again
+/// Only one write of a session may create it (<see cref="SessionStamp.CreatesSession"/>). If a second one could, it would create the session again
 /// after an eviction, without its record of earlier writes, and a retry of one of those would be applied twice.
 /// </remarks>
 internal sealed class WriteSession(Func<long> newRandomId)
@@ -26,7 +26,7 @@ internal sealed class WriteSession(Func<long> newRandomId)
     }
 
     /// <summary>Assigns a slot and a sequence number to a write. Returns null if all slots are in use.</summary>
-    public SessionStamp? Take()
+    public SessionStamp? AcquireSlot()
     {
         lock (_lock)
         {
@@ -47,12 +47,12 @@ internal sealed class WriteSession(Func<long> newRandomId)
     /// <summary>Frees a write's slot for reuse. This is safe while the write is in flight: it is never applied after the slot's next write.</summary>
     /// <param name="stamp">The write's stamp.</param>
     /// <param name="hasResult">Whether the state machine returned a result for the write.</param>
-    public void Return(in SessionStamp stamp, bool hasResult)
+    public void ReleaseSlot(in SessionStamp stamp, bool hasResult)
     {
         lock (_lock)
         {
             _freeSlots.Push(stamp.Slot);
-            if (stamp.IsNew && stamp.Session == _id)
+            if (stamp.CreatesSession && stamp.Session == _id)
                 (_id, _state) = hasResult ? (_id, State.Created) : (newRandomId() | 1, State.Unused);
         }
     }

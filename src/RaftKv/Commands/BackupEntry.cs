@@ -9,7 +9,7 @@ namespace RaftKv.Commands;
 /// </summary>
 internal readonly struct BackupEntry
 {
-    public const int LengthBytes = 4;
+    public const int LengthPrefixBytes = 4;
 
     private const int RecordNameBytesMax = 127;
 
@@ -25,7 +25,7 @@ internal readonly struct BackupEntry
 
     public long Revision { get; private init; }
 
-    public int Order { get; private init; }
+    public int SubRevision { get; private init; }
 
     public long Lease { get; private init; }
 
@@ -33,7 +33,7 @@ internal readonly struct BackupEntry
     public long TimeToLive { get; private init; }
 
     /// <summary>A lease's remaining time, in milliseconds.</summary>
-    public long Remaining { get; private init; }
+    public long RemainingMillis { get; private init; }
 
     private long CreateRevision { get; init; }
 
@@ -41,7 +41,8 @@ internal readonly struct BackupEntry
 
     public StoredVersion ToVersion() => new()
     {
-        Key = Key.Span, Value = Value.Span, Revision = Revision, Order = Order, CreateRevision = CreateRevision, Version = Version, Lease = Lease,
+        Key = Key.Span, Value = Value.Span, Revision = Revision, Order = SubRevision, CreateRevision = CreateRevision, Version = Version,
+        Lease = Lease,
     };
 
     /// <summary>Reads the first entry and advances the source. Returns false if the source has no complete entry.</summary>
@@ -49,52 +50,52 @@ internal readonly struct BackupEntry
     public static bool TryRead(ref ReadOnlyMemory<byte> source, out BackupEntry entry)
     {
         entry = default;
-        if (source.Length < LengthBytes)
+        if (source.Length < LengthPrefixBytes)
             return false;
         int length = BinaryPrimitives.ReadInt32LittleEndian(source.Span);
         if (length is < 1 or > BytesMax)
             throw new InvalidDataException($"an entry has an invalid length of {length} bytes");
-        if (source.Length - LengthBytes < length)
+        if (source.Length - LengthPrefixBytes < length)
             return false;
-        FieldReader reader = new(source.Slice(LengthBytes, length));
+        FieldReader reader = new(source.Slice(LengthPrefixBytes, length));
         entry = Read(ref reader);
-        if (!reader.Complete || !entry.IsValid)
+        if (!reader.IsFullyRead || !entry.IsValid)
             throw new InvalidDataException("an entry cannot be read");
-        source = source[(LengthBytes + length)..];
+        source = source[(LengthPrefixBytes + length)..];
         return true;
     }
 
     private bool IsValid => Kind switch
     {
         BackupEntryKind.Version => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
-        BackupEntryKind.Lease => Lease != 0 && Remaining > 0,
+        BackupEntryKind.Lease => Lease != 0 && RemainingMillis > 0,
         BackupEntryKind.Record => Key.Length is > 0 and <= RecordNameBytesMax,
-        _ => Kind is BackupEntryKind.Leases or BackupEntryKind.Records or BackupEntryKind.End,
+        _ => Kind is BackupEntryKind.LeaseTableStart or BackupEntryKind.RecordTableStart or BackupEntryKind.End,
     };
 
-    private static BackupEntry Read(ref FieldReader reader) => (BackupEntryKind)reader.Byte() switch
+    private static BackupEntry Read(ref FieldReader reader) => (BackupEntryKind)reader.ReadByte() switch
     {
         BackupEntryKind.Version => new()
         {
             Kind = BackupEntryKind.Version,
-            Revision = reader.Varint(long.MaxValue - 1),
-            Order = (int)reader.Varint(int.MaxValue - 1),
-            CreateRevision = reader.Varint(long.MaxValue),
-            Version = reader.Varint(long.MaxValue),
-            Lease = reader.Lease(),
-            Key = reader.Bytes(),
-            Value = reader.Bytes(),
+            Revision = reader.ReadVarint(long.MaxValue - 1),
+            SubRevision = (int)reader.ReadVarint(int.MaxValue - 1),
+            CreateRevision = reader.ReadVarint(long.MaxValue),
+            Version = reader.ReadVarint(long.MaxValue),
+            Lease = reader.ReadLeaseId(),
+            Key = reader.ReadBytes(),
+            Value = reader.ReadBytes(),
         },
         BackupEntryKind.Lease => ReadLease(ref reader),
-        BackupEntryKind.Record => new() { Kind = BackupEntryKind.Record, Key = reader.Bytes(), Value = reader.Bytes() },
-        BackupEntryKind.End => new() { Kind = BackupEntryKind.End, Revision = reader.Varint(long.MaxValue - 1) },
+        BackupEntryKind.Record => new() { Kind = BackupEntryKind.Record, Key = reader.ReadBytes(), Value = reader.ReadBytes() },
+        BackupEntryKind.End => new() { Kind = BackupEntryKind.End, Revision = reader.ReadVarint(long.MaxValue - 1) },
         var other => new() { Kind = other },
     };
 
     private static BackupEntry ReadLease(ref FieldReader reader)
     {
-        (long id, long timeToLive) = (reader.Fixed(), reader.Varint(long.MaxValue));
-        long remaining = reader.Remaining > 0 ? reader.Varint(timeToLive) : timeToLive;
-        return new() { Kind = BackupEntryKind.Lease, Lease = id, TimeToLive = timeToLive, Remaining = remaining };
+        (long id, long timeToLive) = (reader.ReadInt64(), reader.ReadVarint(long.MaxValue));
+        long remaining = reader.Remaining > 0 ? reader.ReadVarint(timeToLive) : timeToLive;
+        return new() { Kind = BackupEntryKind.Lease, Lease = id, TimeToLive = timeToLive, RemainingMillis = remaining };
     }
 }

@@ -7,13 +7,13 @@ internal enum BackupEntryKind : byte
     Version = 1,
 
     /// <summary>Starts a complete list of leases, which replaces the previous one.</summary>
-    Leases = 2,
+    LeaseTableStart = 2,
 
     /// <summary>A lease.</summary>
     Lease = 3,
 
     /// <summary>Starts a complete list of records, which replaces the previous one.</summary>
-    Records = 4,
+    RecordTableStart = 4,
 
     /// <summary>A record.</summary>
     Record = 5,

@@ -18,7 +18,7 @@ internal sealed class BackupEntryWriter
     public void WriteVersion(in StoredVersion version)
     {
         WriteFields(version);
-        _fields.Begin();
+        _fields.BeginWritePass();
         WriteFields(version);
         Add();
     }
@@ -29,38 +29,38 @@ internal sealed class BackupEntryWriter
     /// <summary>Writes a lease. Only builds with machine format 6 can read a remaining time that is less than the time to live.</summary>
     public void WriteLease(long id, long timeToLive, long? remaining = null) => Add(BackupEntryKind.Lease, fields =>
     {
-        fields.Fixed(id);
-        fields.Varint(timeToLive);
+        fields.WriteInt64(id);
+        fields.WriteVarint(timeToLive);
         if (remaining < timeToLive)
-            fields.Varint(remaining.Value);
+            fields.WriteVarint(remaining.Value);
     });
 
     public void WriteRecord(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => Add(BackupEntryKind.Record, fields =>
     {
-        fields.Bytes(name.Span);
-        fields.Bytes(value.Span);
+        fields.WriteBytes(name.Span);
+        fields.WriteBytes(value.Span);
     });
 
-    public void WriteEnd(long revision) => Add(BackupEntryKind.End, fields => fields.Varint(revision));
+    public void WriteEnd(long revision) => Add(BackupEntryKind.End, fields => fields.WriteVarint(revision));
 
     private void WriteFields(in StoredVersion version)
     {
-        _fields.Byte((byte)BackupEntryKind.Version);
-        _fields.Varint(version.Revision);
-        _fields.Varint(version.Order);
-        _fields.Varint(version.CreateRevision);
-        _fields.Varint(version.Version);
-        _fields.Lease(version.Lease);
-        _fields.Bytes(version.Key);
-        _fields.Bytes(version.Value);
+        _fields.WriteByte((byte)BackupEntryKind.Version);
+        _fields.WriteVarint(version.Revision);
+        _fields.WriteVarint(version.Order);
+        _fields.WriteVarint(version.CreateRevision);
+        _fields.WriteVarint(version.Version);
+        _fields.WriteLeaseId(version.Lease);
+        _fields.WriteBytes(version.Key);
+        _fields.WriteBytes(version.Value);
     }
 
     private void Add(BackupEntryKind kind, Action<FieldWriter> write)
     {
-        _fields.Byte((byte)kind);
+        _fields.WriteByte((byte)kind);
         write(_fields);
-        _fields.Begin();
-        _fields.Byte((byte)kind);
+        _fields.BeginWritePass();
+        _fields.WriteByte((byte)kind);
         write(_fields);
         Add();
     }
@@ -68,9 +68,9 @@ internal sealed class BackupEntryWriter
     private void Add()
     {
         ReadOnlySpan<byte> entry = _fields.Detach().Span;
-        BinaryPrimitives.WriteInt32LittleEndian(_bytes.GetSpan(BackupEntry.LengthBytes), entry.Length);
-        _bytes.Advance(BackupEntry.LengthBytes);
+        BinaryPrimitives.WriteInt32LittleEndian(_bytes.GetSpan(BackupEntry.LengthPrefixBytes), entry.Length);
+        _bytes.Advance(BackupEntry.LengthPrefixBytes);
         _bytes.Write(entry);
-        _fields.Reuse();
+        _fields.Reset();
     }
 }

@@ -24,7 +24,7 @@ internal static class CommandCodec
     public const int DepthMax = 256;
 
     /// <summary>The maximum number of comparisons or operations in one list. It is far above every configurable limit.</summary>
-    public const int ListMax = 1 << 16;
+    public const int ListLengthMax = 1 << 16;
 
     /// <summary>The maximum initial capacity of a decoded list, so that a forged count cannot cause a large allocation.</summary>
     public const int InitialCapacityMax = 16;
@@ -37,14 +37,14 @@ internal static class CommandCodec
     private const byte ExtendedPutTag = 6;
     private const byte GrantLeaseTag = 7;
     private const byte RevokeLeaseTag = 8;
-    private const byte ReadLeasesTag = 9;
+    private const byte LeaseTimesTag = 9;
     private const byte ExtendedRangeTag = 10;
     private const byte ChangeRecordsTag = 11;
     private const byte SessionTag = 12;
     private const byte ChangeAlarmTag = 13;
     private const byte WriteBlobsTag = 14;
     private const byte LoadTag = 15;
-    private const byte ReadClockTag = 16;
+    private const byte LeaseTimesWithClockTag = 16;
     private const byte EraseTag = 17;
     private const byte ReserveTag = 18;
 
@@ -60,7 +60,7 @@ internal static class CommandCodec
         <= CompactTag => MachineFormat.First,
         <= WriteBlobsTag => MachineFormat.Second,
         LoadTag => MachineFormat.Fourth,
-        ReadClockTag => MachineFormat.Sixth,
+        LeaseTimesWithClockTag => MachineFormat.Sixth,
         EraseTag => MachineFormat.Seventh,
         _ => MachineFormat.Eighth,
     };
@@ -70,13 +70,13 @@ internal static class CommandCodec
 
     /// <summary>Writes a command.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="measured">The writer that was passed to <see cref="Measure"/>.</param>
+    /// <param name="measuredWriter">The writer that was passed to <see cref="Measure"/>.</param>
     /// <param name="stamp">The session stamp that was passed to <see cref="Measure"/>.</param>
-    public static ReadOnlyMemory<byte> Write(StoreCommand command, FieldWriter measured, in SessionStamp stamp = default)
+    public static ReadOnlyMemory<byte> Write(StoreCommand command, FieldWriter measuredWriter, in SessionStamp stamp = default)
     {
-        measured.Begin();
-        WriteCommand(measured, command, stamp);
-        return measured.Detach();
+        measuredWriter.BeginWritePass();
+        WriteCommand(measuredWriter, command, stamp);
+        return measuredWriter.Detach();
     }
 
     public static ReadOnlyMemory<byte> Write(StoreCommand command, in SessionStamp stamp = default)
@@ -101,10 +101,10 @@ internal static class CommandCodec
         FieldReader reader = new(source);
         command = null;
         byte tag = ReadHeader(ref reader, format, out stamp);
-        StoreCommand? read = tag == ReserveTag ? ReadWithReserve(ref reader) : ReadCommand(ref reader, tag);
-        if (read is null || !reader.Complete)
+        StoreCommand? decoded = tag == ReserveTag ? ReadWithReserve(ref reader) : ReadCommand(ref reader, tag);
+        if (decoded is null || !reader.IsFullyRead)
             return OperationStatus.InvalidData;
-        command = read;
+        command = decoded;
         return OperationStatus.Done;
     }
 
@@ -117,10 +117,10 @@ internal static class CommandCodec
     {
         FieldReader reader = new(source);
         (key, value) = (default, default);
-        if (ReadHeader(ref reader, format, out stamp) != PutTag || reader.Flag())
+        if (ReadHeader(ref reader, format, out stamp) != PutTag || reader.ReadFlag())
             return false;
-        (key, value) = (ReadKey(ref reader), reader.Bytes());
-        return reader.Complete;
+        (key, value) = (ReadKey(ref reader), reader.ReadBytes());
+        return reader.IsFullyRead;
     }
 
     /// <summary>Whether the bytes begin with the tag of a command that may compact the history.</summary>
@@ -134,7 +134,7 @@ internal static class CommandCodec
     private static byte ReadHeader(ref FieldReader reader, int format, out SessionStamp stamp)
     {
         stamp = default;
-        reader.Format = reader.Byte();
+        reader.Format = reader.ReadByte();
         if (reader.Format < MachineFormat.First || reader.Format > Math.Min(format, MachineFormat.Newest))
             return 0;
         byte tag = ReadTag(ref reader);
@@ -146,26 +146,27 @@ internal static class CommandCodec
 
     private static StoreCommand? ReadWithReserve(ref FieldReader reader)
     {
-        ReserveUse use = (ReserveUse)reader.Byte();
+        SpaceReserveUse use = (SpaceReserveUse)reader.ReadByte();
         StoreCommand? command = ReadCommand(ref reader, ReadTag(ref reader));
-        if (use is not (ReserveUse.Step or ReserveUse.Release) || command is not (OperationCommand or GrantLeaseCommand))
+        if (use is not (SpaceReserveUse.CleanupStep or SpaceReserveUse.FreesSpace) || command is not (OperationCommand or GrantLeaseCommand))
             return null;
-        command.Reserve = use;
+        command.ReserveUse = use;
         return command;
     }
 
     private static StoreCommand? ReadCommand(ref FieldReader reader, byte tag) => tag switch
     {
-        CompactTag => new CompactCommand(reader.Fixed()),
-        GrantLeaseTag => new GrantLeaseCommand(reader.Fixed(), reader.Varint(long.MaxValue)),
-        RevokeLeaseTag => new RevokeLeaseCommand(reader.Fixed()),
+        CompactTag => new CompactCommand(reader.ReadInt64()),
+        GrantLeaseTag => new GrantLeaseCommand(reader.ReadInt64(), reader.ReadVarint(long.MaxValue)),
+        RevokeLeaseTag => new RevokeLeaseCommand(reader.ReadInt64()),
         ChangeRecordsTag => new ChangeRecordsCommand(ReadChanges(ref reader)),
-        ReadLeasesTag => new ReadLeasesCommand(reader.Varint(long.MaxValue), ReadReadings(ref reader)),
-        ReadClockTag => new ReadLeasesCommand(reader.Varint(long.MaxValue), ReadReadings(ref reader), ClockReading.Read(ref reader)),
+        LeaseTimesTag => new RecordLeaseTimesCommand(reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader)),
+        LeaseTimesWithClockTag => new RecordLeaseTimesCommand(
+            reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader), ClockReading.Read(ref reader)),
         ChangeAlarmTag => ReadAlarm(ref reader),
         EraseTag => ReadErasure(ref reader),
         WriteBlobsTag => ReadBlobs(ref reader),
-        LoadTag => new LoadCommand(reader.Bytes(), reader.Varint(long.MaxValue), reader.Bytes()),
+        LoadTag => new LoadBackupCommand(reader.ReadBytes(), reader.ReadVarint(long.MaxValue), reader.ReadBytes()),
         PutTag or ExtendedPutTag or DeleteTag or TransactionTag when ReadOperation(ref reader, tag, 0) is { } operation =>
             new OperationCommand(operation),
         _ => null,
@@ -173,31 +174,31 @@ internal static class CommandCodec
 
     private static void WriteTag(FieldWriter writer, byte tag)
     {
-        writer.RaiseFirstByte(MinFormatOf(tag));
-        writer.Byte(tag);
+        writer.EnsureFirstByteAtLeast(MinFormatOf(tag));
+        writer.WriteByte(tag);
     }
 
     // Returns the invalid tag 0 if the command's format does not have the tag.
     private static byte ReadTag(ref FieldReader reader)
     {
-        byte tag = reader.Byte();
+        byte tag = reader.ReadByte();
         return MinFormatOf(tag) <= reader.Format ? tag : (byte)0;
     }
 
     private static void WriteHeader(FieldWriter writer, StoreCommand command, in SessionStamp stamp)
     {
-        writer.Byte(MachineFormat.First);
+        writer.WriteByte(MachineFormat.First);
         if (stamp.Session != 0)
         {
             WriteTag(writer, SessionTag);
-            writer.Fixed(stamp.Session);
-            writer.Varint((stamp.Slot * 2) + (stamp.IsNew ? 1 : 0));
-            writer.Varint(stamp.Sequence);
+            writer.WriteInt64(stamp.Session);
+            writer.WriteVarint((stamp.Slot * 2) + (stamp.CreatesSession ? 1 : 0));
+            writer.WriteVarint(stamp.Sequence);
         }
-        if (command.Reserve != ReserveUse.None)
+        if (command.ReserveUse != SpaceReserveUse.None)
         {
             WriteTag(writer, ReserveTag);
-            writer.Byte((byte)command.Reserve);
+            writer.WriteByte((byte)command.ReserveUse);
         }
     }
 
@@ -208,7 +209,7 @@ internal static class CommandCodec
         {
             case CompactCommand compact:
                 WriteTag(writer, CompactTag);
-                writer.Fixed(compact.Revision);
+                writer.WriteInt64(compact.Revision);
                 break;
             case PutCommand put:
                 WritePut(writer, put.Operation);
@@ -218,22 +219,22 @@ internal static class CommandCodec
                 break;
             case GrantLeaseCommand grant:
                 WriteTag(writer, GrantLeaseTag);
-                writer.Fixed(grant.Lease);
-                writer.Varint(grant.TimeToLive);
+                writer.WriteInt64(grant.Lease);
+                writer.WriteVarint(grant.TimeToLive);
                 break;
             case RevokeLeaseCommand revoke:
                 WriteTag(writer, RevokeLeaseTag);
-                writer.Fixed(revoke.Lease);
+                writer.WriteInt64(revoke.Lease);
                 break;
             case ChangeRecordsCommand change:
                 WriteTag(writer, ChangeRecordsTag);
                 WriteChanges(writer, change.Changes);
                 break;
-            case ReadLeasesCommand read:
-                WriteTag(writer, read.Clock is null ? ReadLeasesTag : ReadClockTag);
-                writer.Varint(read.Term);
-                WriteReadings(writer, read.Readings);
-                read.Clock?.Write(writer);
+            case RecordLeaseTimesCommand leaseTimes:
+                WriteTag(writer, leaseTimes.Clock is null ? LeaseTimesTag : LeaseTimesWithClockTag);
+                writer.WriteVarint(leaseTimes.Term);
+                WriteLeaseTimes(writer, leaseTimes.LeaseTimes);
+                leaseTimes.Clock?.Write(writer);
                 break;
             case ChangeAlarmCommand alarm:
                 WriteAlarm(writer, alarm);
@@ -245,11 +246,11 @@ internal static class CommandCodec
                 WriteTag(writer, WriteBlobsTag);
                 WriteBlobs(writer, blobs.Blobs);
                 break;
-            case LoadCommand load:
+            case LoadBackupCommand load:
                 WriteTag(writer, LoadTag);
-                writer.Bytes(load.Source.Span);
-                writer.Varint(load.Offset);
-                writer.Bytes(load.Piece.Span);
+                writer.WriteBytes(load.Source.Span);
+                writer.WriteVarint(load.Offset);
+                writer.WriteBytes(load.Piece.Span);
                 break;
             default:
                 throw new UnreachableException();
@@ -258,26 +259,26 @@ internal static class CommandCodec
 
     private static void WriteBlobs(FieldWriter writer, IReadOnlyList<BlobChange> blobs)
     {
-        writer.Varint(blobs.Count);
+        writer.WriteVarint(blobs.Count);
         foreach (BlobChange blob in blobs)
         {
-            writer.Bytes(blob.Name.Span);
-            writer.Flag(blob.IsDeletion);
-            writer.Bytes(blob.Value.Span);
+            writer.WriteBytes(blob.Name.Span);
+            writer.WriteFlag(blob.IsDeletion);
+            writer.WriteBytes(blob.Value.Span);
         }
     }
 
     private static WriteBlobsCommand ReadBlobs(ref FieldReader reader)
     {
-        int count = reader.Count(ListMax);
+        int count = reader.ReadCount(ListLengthMax);
         List<BlobChange> blobs = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
         {
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
             if (name.Length > BlobNames.BytesMax)
                 reader.Fail();
-            bool isDeletion = reader.Flag();
-            blobs.Add(new BlobChange(name, reader.Bytes(), isDeletion));
+            bool isDeletion = reader.ReadFlag();
+            blobs.Add(new BlobChange(name, reader.ReadBytes(), isDeletion));
         }
         return new WriteBlobsCommand(blobs);
     }
@@ -285,36 +286,36 @@ internal static class CommandCodec
     private static void WriteErasure(FieldWriter writer, EraseCommand erase)
     {
         WriteTag(writer, EraseTag);
-        writer.Byte((byte)erase.Step);
-        writer.Varint(erase.Revision);
-        writer.Varint(erase.Member);
-        writer.Bytes(erase.Text.Span);
+        writer.WriteByte((byte)erase.Step);
+        writer.WriteVarint(erase.Revision);
+        writer.WriteVarint(erase.Member);
+        writer.WriteBytes(erase.Text.Span);
     }
 
     private static EraseCommand ReadErasure(ref FieldReader reader)
     {
-        ErasureStep step = (ErasureStep)reader.Byte();
+        ErasureStep step = (ErasureStep)reader.ReadByte();
         if (step is < ErasureStep.Request or > ErasureStep.Done)
             reader.Fail();
-        return new EraseCommand(step, reader.Varint(long.MaxValue), reader.Varint(long.MaxValue), reader.Bytes());
+        return new EraseCommand(step, reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue), reader.ReadBytes());
     }
 
     private static void WriteAlarm(FieldWriter writer, ChangeAlarmCommand alarm)
     {
         WriteTag(writer, ChangeAlarmTag);
-        writer.Byte((byte)alarm.Alarm.Kind);
-        writer.Varint(alarm.Alarm.Member.Value);
-        writer.Flag(alarm.Alarm.EndsByItself);
-        writer.Flag(alarm.Clears);
+        writer.WriteByte((byte)alarm.Alarm.Kind);
+        writer.WriteVarint(alarm.Alarm.Member.Value);
+        writer.WriteFlag(alarm.Alarm.EndsByItself);
+        writer.WriteFlag(alarm.ClearsAlarm);
     }
 
     private static ChangeAlarmCommand ReadAlarm(ref FieldReader reader)
     {
-        AlarmKind kind = (AlarmKind)reader.Byte();
+        AlarmKind kind = (AlarmKind)reader.ReadByte();
         if (kind is < AlarmKind.NoSpace or > AlarmKind.Corrupt)
             reader.Fail();
-        StoreAlarm alarm = new() { Kind = kind, Member = new NodeId(reader.Varint(long.MaxValue)), EndsByItself = reader.Flag() };
-        return new ChangeAlarmCommand(alarm, reader.Flag());
+        StoreAlarm alarm = new() { Kind = kind, Member = new NodeId(reader.ReadVarint(long.MaxValue)), EndsByItself = reader.ReadFlag() };
+        return new ChangeAlarmCommand(alarm, reader.ReadFlag());
     }
 
     private static void WriteOperation(FieldWriter writer, Operation operation)
@@ -326,7 +327,7 @@ internal static class CommandCodec
                 break;
             case DeleteOperation delete:
                 WriteTag(writer, DeleteTag);
-                writer.Flag(delete.ReturnPrevious);
+                writer.WriteFlag(delete.ReturnPrevious);
                 WriteRange(writer, delete.Keys);
                 break;
             case RangeOperation range:
@@ -346,20 +347,20 @@ internal static class CommandCodec
         switch (tag)
         {
             case PutTag:
-                bool putPrevious = reader.Flag();
+                bool putReturnsPrevious = reader.ReadFlag();
                 ReadOnlyMemory<byte> key = ReadKey(ref reader);
-                ReadOnlyMemory<byte> value = reader.Bytes();
-                return new PutOperation(key, value, putPrevious ? new PutOptions { ReturnPrevious = true } : PutOptions.Default);
+                ReadOnlyMemory<byte> value = reader.ReadBytes();
+                return new PutOperation(key, value, putReturnsPrevious ? new PutOptions { ReturnPrevious = true } : PutOptions.Default);
             case ExtendedPutTag:
                 return ReadExtendedPut(ref reader);
             case DeleteTag:
-                bool deletePrevious = reader.Flag();
-                return new DeleteOperation(ReadRange(ref reader), deletePrevious);
+                bool deleteReturnsPrevious = reader.ReadFlag();
+                return new DeleteOperation(ReadRange(ref reader), deleteReturnsPrevious);
             case RangeTag:
-                bool keysOnly = reader.Flag();
+                bool keysOnly = reader.ReadFlag();
                 KeyRange range = ReadRange(ref reader);
-                int limit = (int)reader.Varint(int.MaxValue);
-                return new RangeOperation(range, new RangeOptions { Limit = limit, Revision = reader.Fixed(), KeysOnly = keysOnly });
+                int limit = (int)reader.ReadVarint(int.MaxValue);
+                return new RangeOperation(range, new RangeOptions { Limit = limit, Revision = reader.ReadInt64(), KeysOnly = keysOnly });
             case ExtendedRangeTag:
                 return ReadExtendedRange(ref reader);
             case TransactionTag when depth < DepthMax:
@@ -372,9 +373,9 @@ internal static class CommandCodec
 
     private static SessionStamp ReadStamp(ref FieldReader reader)
     {
-        long session = reader.Fixed();
-        int slotAndFlag = (int)reader.Varint((2 * SessionStamp.SlotsMax) - 1);
-        long sequence = reader.Varint(long.MaxValue);
+        long session = reader.ReadInt64();
+        int slotAndFlag = (int)reader.ReadVarint((2 * SessionStamp.SlotsMax) - 1);
+        long sequence = reader.ReadVarint(long.MaxValue);
         if (session == 0 || sequence == 0)
             reader.Fail();
         return new SessionStamp(session, slotAndFlag / 2, sequence, slotAndFlag % 2 == 1);
@@ -385,21 +386,21 @@ internal static class CommandCodec
         WriteTag(writer, put.IsPlain ? PutTag : ExtendedPutTag);
         if (put.IsPlain)
         {
-            writer.Flag(put.ReturnPrevious);
+            writer.WriteFlag(put.ReturnPrevious);
         }
         else
         {
             int flags = (put.ReturnPrevious ? 1 : 0) | (put.KeepsValue ? KeepsValueFlag : 0) | (put.KeepsLease ? KeepsLeaseFlag : 0);
-            writer.Byte((byte)flags);
-            writer.Lease(put.Lease);
+            writer.WriteByte((byte)flags);
+            writer.WriteLeaseId(put.Lease);
         }
-        writer.Bytes(put.Key.Span);
-        writer.Bytes(put.Value.Span);
+        writer.WriteBytes(put.Key.Span);
+        writer.WriteBytes(put.Value.Span);
     }
 
     private static PutOperation ReadExtendedPut(ref FieldReader reader)
     {
-        byte flags = reader.Byte();
+        byte flags = reader.ReadByte();
         if (flags > (1 | KeepsValueFlag | KeepsLeaseFlag))
             reader.Fail();
         PutOptions options = new()
@@ -407,45 +408,45 @@ internal static class CommandCodec
             ReturnPrevious = (flags & 1) != 0,
             KeepsValue = (flags & KeepsValueFlag) != 0,
             KeepsLease = (flags & KeepsLeaseFlag) != 0,
-            Lease = reader.Lease(),
+            Lease = reader.ReadLeaseId(),
         };
-        return new PutOperation(ReadKey(ref reader), reader.Bytes(), options);
+        return new PutOperation(ReadKey(ref reader), reader.ReadBytes(), options);
     }
 
     private static void WriteRangeOperation(FieldWriter writer, RangeOperation range)
     {
         RangeOptions options = range.Options;
-        WriteTag(writer, options.IsPlain ? RangeTag : ExtendedRangeTag);
+        WriteTag(writer, options.FitsFirstFormat ? RangeTag : ExtendedRangeTag);
         int flags = (options.KeysOnly ? 1 : 0) | (options.CountOnly ? CountOnlyFlag : 0) | (options.Descending ? DescendingFlag : 0);
-        writer.Byte((byte)flags);
+        writer.WriteByte((byte)flags);
         WriteRange(writer, range.Keys);
-        writer.Varint(options.Limit);
-        writer.Fixed(options.Revision);
-        if (options.IsPlain)
+        writer.WriteVarint(options.Limit);
+        writer.WriteInt64(options.Revision);
+        if (options.FitsFirstFormat)
             return;
-        writer.Byte((byte)options.SortBy);
-        writer.Varint(options.ModRevisionMin);
-        writer.Varint(options.ModRevisionMax);
-        writer.Varint(options.CreateRevisionMin);
-        writer.Varint(options.CreateRevisionMax);
+        writer.WriteByte((byte)options.SortBy);
+        writer.WriteVarint(options.ModRevisionMin);
+        writer.WriteVarint(options.ModRevisionMax);
+        writer.WriteVarint(options.CreateRevisionMin);
+        writer.WriteVarint(options.CreateRevisionMax);
     }
 
     private static RangeOperation ReadExtendedRange(ref FieldReader reader)
     {
-        byte flags = reader.Byte();
+        byte flags = reader.ReadByte();
         KeyRange range = ReadRange(ref reader);
         RangeOptions options = new()
         {
             KeysOnly = (flags & 1) != 0,
             CountOnly = (flags & CountOnlyFlag) != 0,
             Descending = (flags & DescendingFlag) != 0,
-            Limit = (int)reader.Varint(int.MaxValue),
-            Revision = reader.Fixed(),
-            SortBy = (SortBy)reader.Byte(),
-            ModRevisionMin = reader.Varint(long.MaxValue),
-            ModRevisionMax = reader.Varint(long.MaxValue),
-            CreateRevisionMin = reader.Varint(long.MaxValue),
-            CreateRevisionMax = reader.Varint(long.MaxValue),
+            Limit = (int)reader.ReadVarint(int.MaxValue),
+            Revision = reader.ReadInt64(),
+            SortBy = (SortBy)reader.ReadByte(),
+            ModRevisionMin = reader.ReadVarint(long.MaxValue),
+            ModRevisionMax = reader.ReadVarint(long.MaxValue),
+            CreateRevisionMin = reader.ReadVarint(long.MaxValue),
+            CreateRevisionMax = reader.ReadVarint(long.MaxValue),
         };
         if (flags > (1 | CountOnlyFlag | DescendingFlag) || options.SortBy > SortBy.Value)
             reader.Fail();
@@ -455,60 +456,60 @@ internal static class CommandCodec
     // The expected version is encoded plus one, so that 0 can mean any version.
     private static void WriteChanges(FieldWriter writer, IReadOnlyList<RecordChange> changes)
     {
-        writer.Varint(changes.Count);
+        writer.WriteVarint(changes.Count);
         foreach (RecordChange change in changes)
         {
-            writer.Bytes(KeyRange.Bytes(change.Name));
-            writer.Varint(change.Version + 1 ?? 0);
-            writer.Flag(change.IsDeletion);
-            writer.Bytes(change.Value.Span);
+            writer.WriteBytes(KeyRange.Bytes(change.Name));
+            writer.WriteVarint(change.Version + 1 ?? 0);
+            writer.WriteFlag(change.IsDeletion);
+            writer.WriteBytes(change.Value.Span);
         }
     }
 
     private static List<RecordChange> ReadChanges(ref FieldReader reader)
     {
-        int count = reader.Count(ListMax);
+        int count = reader.ReadCount(ListLengthMax);
         List<RecordChange> changes = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
         {
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
             if (name.Length > StoreRecords.NameBytesMax || !Utf8.IsValid(name.Span))
                 reader.Fail();
-            long version = reader.Varint(long.MaxValue);
+            long version = reader.ReadVarint(long.MaxValue);
             changes.Add(new RecordChange
             {
                 Name = Encoding.UTF8.GetString(name.Span),
                 Version = version == 0 ? null : version - 1,
-                IsDeletion = reader.Flag(),
-                Value = reader.Bytes(),
+                IsDeletion = reader.ReadFlag(),
+                Value = reader.ReadBytes(),
             });
         }
         return changes;
     }
 
-    public static void WriteReadings(FieldWriter writer, IReadOnlyList<LeaseReading> readings)
+    public static void WriteLeaseTimes(FieldWriter writer, IReadOnlyList<LeaseRemainingTime> readings)
     {
-        writer.Varint(readings.Count);
-        foreach (LeaseReading reading in readings)
+        writer.WriteVarint(readings.Count);
+        foreach (LeaseRemainingTime reading in readings)
         {
-            writer.Fixed(reading.Id);
-            writer.Varint(reading.GrantIndex);
-            writer.Varint(reading.Remaining);
+            writer.WriteInt64(reading.Id);
+            writer.WriteVarint(reading.GrantIndex);
+            writer.WriteVarint(reading.RemainingMillis);
         }
     }
 
-    public static List<LeaseReading> ReadReadings(ref FieldReader reader, long remainingMax = long.MaxValue)
+    public static List<LeaseRemainingTime> ReadLeaseTimes(ref FieldReader reader, long remainingMax = long.MaxValue)
     {
-        int count = reader.Count(ListMax);
-        List<LeaseReading> readings = new(Math.Min(count, InitialCapacityMax));
+        int count = reader.ReadCount(ListLengthMax);
+        List<LeaseRemainingTime> readings = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
-            readings.Add(new LeaseReading(reader.Fixed(), reader.Varint(long.MaxValue), reader.Varint(remainingMax)));
+            readings.Add(new LeaseRemainingTime(reader.ReadInt64(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(remainingMax)));
         return readings;
     }
 
     private static void WriteTransaction(FieldWriter writer, Transaction transaction)
     {
-        writer.Varint(transaction.Compares.Count);
+        writer.WriteVarint(transaction.Compares.Count);
         foreach (Compare compare in transaction.Compares)
             WriteCompare(writer, compare);
         WriteBranch(writer, transaction.Success);
@@ -517,14 +518,14 @@ internal static class CommandCodec
 
     private static void WriteBranch(FieldWriter writer, IReadOnlyList<Operation> operations)
     {
-        writer.Varint(operations.Count);
+        writer.WriteVarint(operations.Count);
         foreach (Operation operation in operations)
             WriteOperation(writer, operation);
     }
 
     private static Transaction ReadTransaction(ref FieldReader reader, int depth)
     {
-        int count = reader.Count(ListMax);
+        int count = reader.ReadCount(ListLengthMax);
         List<Compare> compares = new(Math.Min(count, InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
             compares.Add(ReadCompare(ref reader));
@@ -535,7 +536,7 @@ internal static class CommandCodec
 
     private static IReadOnlyList<Operation> ReadBranch(ref FieldReader reader, int depth)
     {
-        int count = reader.Count(ListMax);
+        int count = reader.ReadCount(ListLengthMax);
         if (count == 0)
             return Array.Empty<Operation>();
         List<Operation> operations = new(Math.Min(count, InitialCapacityMax));
@@ -550,49 +551,49 @@ internal static class CommandCodec
     private static void WriteCompare(FieldWriter writer, Compare compare)
     {
         if (compare.Target == CompareTarget.Lease)
-            writer.RaiseFirstByte(MachineFormat.Second);
-        writer.Byte((byte)compare.Target);
-        writer.Byte((byte)compare.Relation);
+            writer.EnsureFirstByteAtLeast(MachineFormat.Second);
+        writer.WriteByte((byte)compare.Target);
+        writer.WriteByte((byte)compare.Relation);
         WriteRange(writer, compare.Keys);
         if (compare.Target == CompareTarget.Value)
-            writer.Bytes(compare.Bytes.Span);
+            writer.WriteBytes(compare.Bytes.Span);
         else
-            writer.Fixed(compare.Number);
+            writer.WriteInt64(compare.Number);
     }
 
     private static Compare ReadCompare(ref FieldReader reader)
     {
-        CompareTarget target = (CompareTarget)reader.Byte();
-        CompareRelation relation = (CompareRelation)reader.Byte();
-        CompareTarget last = reader.Format < MachineFormat.Second ? CompareTarget.Value : CompareTarget.Lease;
-        if (target < CompareTarget.Version || target > last || relation is < CompareRelation.Equal or > CompareRelation.Less)
+        CompareTarget target = (CompareTarget)reader.ReadByte();
+        CompareRelation relation = (CompareRelation)reader.ReadByte();
+        CompareTarget targetMax = reader.Format < MachineFormat.Second ? CompareTarget.Value : CompareTarget.Lease;
+        if (target < CompareTarget.Version || target > targetMax || relation is < CompareRelation.Equal or > CompareRelation.Less)
             reader.Fail();
         KeyRange range = ReadRange(ref reader);
         return target == CompareTarget.Value
-            ? new Compare(range, target, relation, 0, reader.Bytes())
-            : new Compare(range, target, relation, reader.Fixed(), default);
+            ? new Compare(range, target, relation, 0, reader.ReadBytes())
+            : new Compare(range, target, relation, reader.ReadInt64(), default);
     }
 
     private static void WriteRange(FieldWriter writer, KeyRange range)
     {
-        writer.Byte(range.IsSingle ? (byte)0 : range.End is null ? (byte)1 : (byte)2);
-        writer.Bytes(range.Start.Span);
+        writer.WriteByte(range.IsSingle ? (byte)0 : range.End is null ? (byte)1 : (byte)2);
+        writer.WriteBytes(range.Start.Span);
         if (!range.IsSingle && range.End is { } end)
-            writer.Bytes(end.Span);
+            writer.WriteBytes(end.Span);
     }
 
     private static KeyRange ReadRange(ref FieldReader reader)
     {
-        byte shape = reader.Byte();
+        byte shape = reader.ReadByte();
         ReadOnlyMemory<byte> start = ReadKey(ref reader);
         switch (shape)
         {
             case 0:
-                return KeyRange.Borrow(start);
+                return KeyRange.SingleWithoutCopy(start);
             case 1:
                 return KeyRange.From(start);
             case 2:
-                return KeyRange.Between(start, reader.Bytes());
+                return KeyRange.Between(start, reader.ReadBytes());
             default:
                 reader.Fail();
                 return KeyRange.All;
@@ -601,7 +602,7 @@ internal static class CommandCodec
 
     private static ReadOnlyMemory<byte> ReadKey(ref FieldReader reader)
     {
-        ReadOnlyMemory<byte> key = reader.Bytes();
+        ReadOnlyMemory<byte> key = reader.ReadBytes();
         if (key.IsEmpty)
             reader.Fail();
         return key;

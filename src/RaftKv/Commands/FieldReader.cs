@@ -20,11 +20,11 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
     public readonly int Remaining => Failed ? 0 : _source.Length - _position;
 
     /// <summary>Whether all bytes were read without an error.</summary>
-    public readonly bool Complete => !Failed && _position == _source.Length;
+    public readonly bool IsFullyRead => !Failed && _position == _source.Length;
 
     public void Fail() => Failed = true;
 
-    public byte Byte()
+    public byte ReadByte()
     {
         if (Remaining < 1)
         {
@@ -34,16 +34,16 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
         return _source.Span[_position++];
     }
 
-    public bool Flag()
+    public bool ReadFlag()
     {
-        byte value = Byte();
+        byte value = ReadByte();
         if (value > 1)
             Fail();
         return value == 1;
     }
 
     /// <summary>Reads a number from 0 to <paramref name="max"/>.</summary>
-    public long Varint(long max)
+    public long ReadVarint(long max)
     {
         ReadOnlySpan<byte> rest = _source.Span[_position..];
         ulong value = 0;
@@ -61,7 +61,7 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
         return 0;
     }
 
-    public long Fixed()
+    public long ReadInt64()
     {
         if (Remaining < 8)
         {
@@ -73,11 +73,11 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
         return value;
     }
 
-    public long Lease() => Flag() ? Fixed() : 0;
+    public long ReadLeaseId() => ReadFlag() ? ReadInt64() : 0;
 
-    public ReadOnlyMemory<byte> Bytes()
+    public ReadOnlyMemory<byte> ReadBytes()
     {
-        int length = (int)Varint(Remaining);
+        int length = (int)ReadVarint(Remaining);
         if (length > Remaining)
             Fail();
         if (Failed)
@@ -88,5 +88,5 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
     }
 
     /// <summary>Reads a count of items. Each item takes at least one byte, so a count above the remaining bytes is invalid.</summary>
-    public int Count(int max) => (int)Varint(Math.Min(max, Remaining));
+    public int ReadCount(int max) => (int)ReadVarint(Math.Min(max, Remaining));
 }

@@ -24,7 +24,7 @@ internal sealed class FieldWriterPool
     {
         if (writer.Length > PooledBytesMax)
             return;
-        writer.Reuse();
+        writer.Reset();
         lock (_lock)
         {
             if (_writers.Count < WritersMax)

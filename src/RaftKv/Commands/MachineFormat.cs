@@ -11,19 +11,19 @@ internal static class MachineFormat
     /// <summary>Puts, deletions, ranges, transactions and compaction.</summary>
     public const int First = 1;
 
-    /// <summary>A command whose response would exceed <see cref="ResponseSize.BytesMax"/> changes nothing.</summary>
+    /// <summary>A command whose response would exceed <see cref="ResponseSizeCalculator.BytesMax"/> changes nothing.</summary>
     public const int Second = 2;
 
     /// <summary>Adds no command. It enables format 4 of the store's file.</summary>
     public const int Third = 3;
 
-    /// <summary>Adds <see cref="LoadCommand"/>. The history does not keep values that match <see cref="TransientRecords"/>.</summary>
+    /// <summary>Adds <see cref="LoadBackupCommand"/>. The history does not keep values that match <see cref="TransientValueRuleRecords"/>.</summary>
     public const int Fourth = 4;
 
     /// <summary>Adds no command. A session that drops a write's response still records whether the write changed a key.</summary>
     public const int Fifth = 5;
 
-    /// <summary>The cluster's clock (<see cref="ClockRecord"/>), and deadlines of leases on that clock.</summary>
+    /// <summary>The cluster's clock (<see cref="ClusterClockRecord"/>), and deadlines of leases on that clock.</summary>
     public const int Sixth = 6;
 
     /// <summary>Enables format 5 of the store's file, which packs and compresses values.</summary>
@@ -36,7 +36,7 @@ internal static class MachineFormat
     public const int Newest = Eighth;
 
     /// <summary>Whether backups and state transfers are compressed while a format is active. Builds without format 7 cannot read them.</summary>
-    public static bool CompressesCopies(int format) => format >= Seventh;
+    public static bool CompressesSnapshots(int format) => format >= Seventh;
 
     /// <summary>
     /// The format of the store's file while a machine format is active. Every build that supports the machine format can read it, so a snapshot can

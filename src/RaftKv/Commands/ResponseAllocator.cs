@@ -20,7 +20,7 @@ internal sealed class ResponseAllocator
     {
         if (_used + writer.Length > _array.Length)
             (_array, _used) = (GC.AllocateUninitializedArray<byte>(ArrayBytes), 0);
-        writer.Begin(_array, _used);
+        writer.BeginWritePass(_array, _used);
     }
 
     /// <summary>Returns the response that was written.</summary>

@@ -10,7 +10,7 @@ internal static class ResultCodec
 {
     public const byte Version = 1;
 
-    private const byte NothingTag = 0;
+    private const byte NoOperationTag = 0;
     private const byte PutTag = 1;
     private const byte DeleteTag = 2;
     private const byte RangeTag = 3;
@@ -20,36 +20,36 @@ internal static class ResultCodec
     {
         FieldWriter writer = new();
         WriteResult(writer, result);
-        writer.Begin();
+        writer.BeginWritePass();
         WriteResult(writer, result);
         return writer.Detach();
     }
 
     /// <summary>Like <see cref="Write(in StoreResult)"/>, but small results share an array.</summary>
-    public static ReadOnlyMemory<byte> Write(in StoreResult result, ResponseAllocator memory)
+    public static ReadOnlyMemory<byte> Write(in StoreResult result, ResponseAllocator allocator)
     {
-        FieldWriter writer = memory.Writer;
-        writer.Reuse();
+        FieldWriter writer = allocator.Writer;
+        writer.Reset();
         WriteResult(writer, result);
         if (writer.Length > ResponseAllocator.ResponseBytesMax)
             return Write(result);
-        memory.Begin(writer);
+        allocator.Begin(writer);
         WriteResult(writer, result);
-        return memory.End(writer);
+        return allocator.End(writer);
     }
 
     private static void WriteResult(FieldWriter writer, in StoreResult result)
     {
-        writer.Byte(Version);
-        writer.Byte((byte)result.Status);
-        writer.Varint(result.Revision);
-        writer.Varint(result.CompactedRevision);
-        writer.Fixed(result.RequestedRevision);
-        writer.Varint(result.Number);
+        writer.WriteByte(Version);
+        writer.WriteByte((byte)result.Status);
+        writer.WriteVarint(result.Revision);
+        writer.WriteVarint(result.CompactedRevision);
+        writer.WriteInt64(result.RequestedRevision);
+        writer.WriteVarint(result.NumericResult);
         if (result.IsPlainPut)
             WritePut(writer, result.Revision, null);
         else if (result.Operation is null)
-            writer.Byte(NothingTag);
+            writer.WriteByte(NoOperationTag);
         else
             WriteOperation(writer, result.Operation);
     }
@@ -58,21 +58,21 @@ internal static class ResultCodec
     {
         FieldReader reader = new(source);
         result = default;
-        if (reader.Byte() != Version)
+        if (reader.ReadByte() != Version)
             return OperationStatus.InvalidData;
-        StoreStatus status = (StoreStatus)reader.Byte();
-        if (status is < StoreStatus.Applied or > StoreStatus.Alarmed)
+        StoreCommandStatus status = (StoreCommandStatus)reader.ReadByte();
+        if (status is < StoreCommandStatus.Applied or > StoreCommandStatus.Alarmed)
             return OperationStatus.InvalidData;
         StoreResult decoded = new()
         {
             Status = status,
-            Revision = reader.Varint(long.MaxValue),
-            CompactedRevision = reader.Varint(long.MaxValue),
-            RequestedRevision = reader.Fixed(),
-            Number = reader.Varint(long.MaxValue),
+            Revision = reader.ReadVarint(long.MaxValue),
+            CompactedRevision = reader.ReadVarint(long.MaxValue),
+            RequestedRevision = reader.ReadInt64(),
+            NumericResult = reader.ReadVarint(long.MaxValue),
             Operation = ReadOptional(ref reader),
         };
-        if (!reader.Complete)
+        if (!reader.IsFullyRead)
             return OperationStatus.InvalidData;
         result = decoded;
         return OperationStatus.Done;
@@ -80,8 +80,8 @@ internal static class ResultCodec
 
     private static OperationResult? ReadOptional(ref FieldReader reader)
     {
-        byte tag = reader.Byte();
-        return tag == NothingTag ? null : ReadOperation(ref reader, tag, 0);
+        byte tag = reader.ReadByte();
+        return tag == NoOperationTag ? null : ReadOperation(ref reader, tag, 0);
     }
 
     private static void WriteOperation(FieldWriter writer, OperationResult result)
@@ -92,23 +92,23 @@ internal static class ResultCodec
                 WritePut(writer, put.Revision, put.Previous);
                 break;
             case DeleteResult delete:
-                writer.Byte(DeleteTag);
-                writer.Varint(delete.Revision);
-                writer.Varint(delete.Deleted);
+                writer.WriteByte(DeleteTag);
+                writer.WriteVarint(delete.Revision);
+                writer.WriteVarint(delete.Deleted);
                 WritePairs(writer, delete.Previous);
                 break;
             case RangeResult range:
-                writer.Byte(RangeTag);
-                writer.Varint(range.Revision);
-                writer.Varint(range.Count);
-                writer.Flag(range.More);
+                writer.WriteByte(RangeTag);
+                writer.WriteVarint(range.Revision);
+                writer.WriteVarint(range.Count);
+                writer.WriteFlag(range.More);
                 WritePairs(writer, range.Items);
                 break;
             case TransactionResult transaction:
-                writer.Byte(TransactionTag);
-                writer.Varint(transaction.Revision);
-                writer.Flag(transaction.Succeeded);
-                writer.Varint(transaction.Results.Count);
+                writer.WriteByte(TransactionTag);
+                writer.WriteVarint(transaction.Revision);
+                writer.WriteFlag(transaction.Succeeded);
+                writer.WriteVarint(transaction.Results.Count);
                 foreach (OperationResult inner in transaction.Results)
                     WriteOperation(writer, inner);
                 break;
@@ -119,29 +119,29 @@ internal static class ResultCodec
 
     private static void WritePut(FieldWriter writer, long revision, KeyValue? previous)
     {
-        writer.Byte(PutTag);
-        writer.Varint(revision);
-        writer.Flag(previous is not null);
+        writer.WriteByte(PutTag);
+        writer.WriteVarint(revision);
+        writer.WriteFlag(previous is not null);
         if (previous is not null)
             WritePair(writer, previous);
     }
 
     private static OperationResult? ReadOperation(ref FieldReader reader, byte tag, int depth)
     {
-        long revision = reader.Varint(long.MaxValue);
+        long revision = reader.ReadVarint(long.MaxValue);
         switch (tag)
         {
             case PutTag:
-                return new PutResult { Revision = revision, Previous = reader.Count(1) == 1 ? ReadPair(ref reader) : null };
+                return new PutResult { Revision = revision, Previous = reader.ReadCount(1) == 1 ? ReadPair(ref reader) : null };
             case DeleteTag:
-                long deleted = reader.Varint(long.MaxValue);
+                long deleted = reader.ReadVarint(long.MaxValue);
                 return new DeleteResult { Revision = revision, Deleted = deleted, Previous = ReadPairs(ref reader, int.MaxValue) };
             case RangeTag:
-                long count = reader.Varint(long.MaxValue);
-                bool more = reader.Flag();
+                long count = reader.ReadVarint(long.MaxValue);
+                bool more = reader.ReadFlag();
                 return new RangeResult { Revision = revision, Count = count, More = more, Items = ReadPairs(ref reader, int.MaxValue) };
             case TransactionTag when depth < CommandCodec.DepthMax:
-                bool succeeded = reader.Flag();
+                bool succeeded = reader.ReadFlag();
                 return new TransactionResult { Revision = revision, Succeeded = succeeded, Results = ReadResults(ref reader, depth + 1) };
             default:
                 reader.Fail();
@@ -151,11 +151,11 @@ internal static class ResultCodec
 
     private static List<OperationResult> ReadResults(ref FieldReader reader, int depth)
     {
-        int count = reader.Count(CommandCodec.ListMax);
+        int count = reader.ReadCount(CommandCodec.ListLengthMax);
         List<OperationResult> results = new(Math.Min(count, CommandCodec.InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
         {
-            if (ReadOperation(ref reader, reader.Byte(), depth) is { } result)
+            if (ReadOperation(ref reader, reader.ReadByte(), depth) is { } result)
                 results.Add(result);
         }
         return results;
@@ -163,24 +163,24 @@ internal static class ResultCodec
 
     private static void WritePairs(FieldWriter writer, IReadOnlyList<KeyValue> pairs)
     {
-        writer.Varint(pairs.Count);
+        writer.WriteVarint(pairs.Count);
         foreach (KeyValue pair in pairs)
             WritePair(writer, pair);
     }
 
     private static void WritePair(FieldWriter writer, KeyValue pair)
     {
-        writer.Bytes(pair.Key.Span);
-        writer.Bytes(pair.Value.Span);
-        writer.Varint(pair.CreateRevision);
-        writer.Varint(pair.ModRevision);
-        writer.Varint(pair.Version);
-        writer.Lease(pair.Lease);
+        writer.WriteBytes(pair.Key.Span);
+        writer.WriteBytes(pair.Value.Span);
+        writer.WriteVarint(pair.CreateRevision);
+        writer.WriteVarint(pair.ModRevision);
+        writer.WriteVarint(pair.Version);
+        writer.WriteLeaseId(pair.Lease);
     }
 
     private static List<KeyValue> ReadPairs(ref FieldReader reader, int max)
     {
-        int count = reader.Count(max);
+        int count = reader.ReadCount(max);
         List<KeyValue> pairs = new(Math.Min(count, CommandCodec.InitialCapacityMax));
         for (int i = 0; i < count && !reader.Failed; i++)
             pairs.Add(ReadPair(ref reader));
@@ -189,11 +189,11 @@ internal static class ResultCodec
 
     private static KeyValue ReadPair(ref FieldReader reader) => new()
     {
-        Key = reader.Bytes(),
-        Value = reader.Bytes(),
-        CreateRevision = reader.Varint(long.MaxValue),
-        ModRevision = reader.Varint(long.MaxValue),
-        Version = reader.Varint(long.MaxValue),
-        Lease = reader.Lease(),
+        Key = reader.ReadBytes(),
+        Value = reader.ReadBytes(),
+        CreateRevision = reader.ReadVarint(long.MaxValue),
+        ModRevision = reader.ReadVarint(long.MaxValue),
+        Version = reader.ReadVarint(long.MaxValue),
+        Lease = reader.ReadLeaseId(),
     };
 }

@@ -6,8 +6,8 @@ namespace RaftKv.Commands;
 /// <param name="Session">The session; 0 for a write without one.</param>
 /// <param name="Slot">The write's slot in the session. Each write in flight has its own.</param>
 /// <param name="Sequence">The number of writes that have used the slot, including this one.</param>
-/// <param name="IsNew">Whether the write creates the session if it does not exist.</param>
-internal readonly record struct SessionStamp(long Session, int Slot, long Sequence, bool IsNew)
+/// <param name="CreatesSession">Whether the write creates the session if it does not exist.</param>
+internal readonly record struct SessionStamp(long Session, int Slot, long Sequence, bool CreatesSession)
 {
     /// <summary>The maximum size of a stamp in a command.</summary>
     public const int BytesMax = 24;

@@ -16,7 +16,7 @@ internal abstract class StoreCommand
     public virtual bool GrowsStore => false;
 
     /// <summary>Whether the command may use the reserve, and so passes the alarm <see cref="AlarmKind.NoSpace"/>.</summary>
-    public ReserveUse Reserve { get; set; }
+    public SpaceReserveUse ReserveUse { get; set; }
 
     /// <summary>Called when the command has its response and the sender no longer uses it.</summary>
     public virtual void OnCompleted()
@@ -42,7 +42,7 @@ internal sealed class PutCommand : StoreCommand
     public override void OnCompleted()
     {
         Operation.Set(default, default, PutOptions.Default);
-        Reserve = ReserveUse.None;
+        ReserveUse = SpaceReserveUse.None;
         SharedPool<PutCommand>.Return(this);
     }
 }
@@ -99,13 +99,13 @@ internal sealed class RevokeLeaseCommand(long lease) : StoreCommand
 /// Replicates the remaining times of some leases and, from format 6 on, the cluster's clock. It takes effect only in the term in which the leader
 /// measured them, because another leader may have renewed the leases since.
 /// </summary>
-internal sealed class ReadLeasesCommand(long term, IReadOnlyList<LeaseReading> readings, ClockReading? clock = null) : StoreCommand
+internal sealed class RecordLeaseTimesCommand(long term, IReadOnlyList<LeaseRemainingTime> leaseTimes, ClockReading? clock = null) : StoreCommand
 {
     public ClockReading? Clock => clock;
 
     public long Term => term;
 
-    public IReadOnlyList<LeaseReading> Readings => readings;
+    public IReadOnlyList<LeaseRemainingTime> LeaseTimes => leaseTimes;
 }
 
 /// <summary>Changes records atomically.</summary>
@@ -123,19 +123,19 @@ internal sealed class WriteBlobsCommand(IReadOnlyList<BlobChange> blobs) : Store
 
 /// <summary>Raises or clears an alarm.</summary>
 /// <param name="alarm">The alarm.</param>
-/// <param name="clears">Whether to clear the alarm.</param>
-internal sealed class ChangeAlarmCommand(StoreAlarm alarm, bool clears) : StoreCommand
+/// <param name="clearsAlarm">Whether to clear the alarm.</param>
+internal sealed class ChangeAlarmCommand(StoreAlarm alarm, bool clearsAlarm) : StoreCommand
 {
     public StoreAlarm Alarm => alarm;
 
-    public bool Clears => clears;
+    public bool ClearsAlarm => clearsAlarm;
 }
 
 /// <summary>Adds a piece of a backup to a store that has never held a key.</summary>
 /// <param name="source">Identifies the backup. It is the same in all pieces.</param>
 /// <param name="offset">The piece's offset in the stream.</param>
 /// <param name="piece">The next bytes of a stream of <see cref="BackupEntry"/> values. A piece may end inside an entry.</param>
-internal sealed class LoadCommand(ReadOnlyMemory<byte> source, long offset, ReadOnlyMemory<byte> piece) : StoreCommand
+internal sealed class LoadBackupCommand(ReadOnlyMemory<byte> source, long offset, ReadOnlyMemory<byte> piece) : StoreCommand
 {
     public ReadOnlyMemory<byte> Source => source;
 

@@ -4,7 +4,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Commands;
 
 /// <summary>The outcome of a command.</summary>
-internal enum StoreStatus : byte
+internal enum StoreCommandStatus : byte
 {
     /// <summary>The command was applied, and its result is available.</summary>
     Applied = 1,
@@ -18,7 +18,7 @@ internal enum StoreStatus : byte
     /// <summary>The command is not valid in the active format; nothing was changed.</summary>
     Malformed = 4,
 
-    /// <summary>The response would exceed <see cref="ResponseSize.BytesMax"/>; nothing was changed.</summary>
+    /// <summary>The response would exceed <see cref="ResponseSizeCalculator.BytesMax"/>; nothing was changed.</summary>
     AnswerTooLarge = 5,
 
     /// <summary>The command was applied, but its response was too large to build or to keep. See <see cref="StoreResult.Effect"/>.</summary>
@@ -65,7 +65,7 @@ internal enum WriteEffect : byte
 /// <summary>The state machine's result for one command. It is the same on every member.</summary>
 internal readonly struct StoreResult
 {
-    public required StoreStatus Status { get; init; }
+    public required StoreCommandStatus Status { get; init; }
 
     /// <summary>The store's revision after the command.</summary>
     public required long Revision { get; init; }
@@ -77,15 +77,17 @@ internal readonly struct StoreResult
     public long RequestedRevision { get; init; }
 
     /// <summary>A numeric result: the new version of the changed records.</summary>
-    public long Number { get; init; }
+    public long NumericResult { get; init; }
 
-    /// <summary>With <see cref="StoreStatus.AppliedUnanswered"/>, what the operation did. It is encoded as <see cref="Number"/>.</summary>
-    public WriteEffect Effect => (WriteEffect)Number;
+    /// <summary>
+    /// With <see cref="StoreCommandStatus.AppliedUnanswered"/>, what the operation did. It is encoded as <see cref="NumericResult"/>.
+    /// </summary>
+    public WriteEffect Effect => (WriteEffect)NumericResult;
 
     /// <summary>
     /// Whether the response is too large for a session to keep (<see cref="Machine.SessionSlot.ResponseBytesMax"/>). It is not encoded.
     /// </summary>
-    public bool IsLarge { get; init; }
+    public bool IsTooLargeForSession { get; init; }
 
     /// <summary>The result of an applied operation. Null for a compaction and for a plain put.</summary>
     public OperationResult? Operation { get; init; }

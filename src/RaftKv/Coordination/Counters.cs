@@ -52,10 +52,10 @@ public sealed class Counters
     public async ValueTask<long> GetAsync(string name, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        return Read(await _store.GetAsync(KeyRange.Bytes(name), cancellationToken: cancellationToken).InPlace());
+        return ParseValue(await _store.GetAsync(KeyRange.Bytes(name), cancellationToken: cancellationToken).InPlace());
     }
 
-    private static long Read(KeyValue? pair) => pair is null ? 0
+    private static long ParseValue(KeyValue? pair) => pair is null ? 0
         : long.TryParse(pair.ValueText, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) ? number
         : throw new FormatException($"The value of the key '{pair.KeyText}' is not a number, so it cannot be a counter.");
 
@@ -77,7 +77,7 @@ public sealed class Counters
             }
             try
             {
-                long?[] values = await AddOnceAsync(name, batch.Amounts).InPlace();
+                long?[] values = await CommitAdditionsAsync(name, batch.Amounts).InPlace();
                 InlineCompletion.Complete(_store, () => batch.Values.SetResult(values));
             }
             catch (Exception error)
@@ -88,7 +88,7 @@ public sealed class Counters
     }
 
     // Returns the value after each addition. An addition that would overflow is skipped and gets null, so that it fails no other caller.
-    private async ValueTask<long?[]> AddOnceAsync(string name, List<long> amounts)
+    private async ValueTask<long?[]> CommitAdditionsAsync(string name, List<long> amounts)
     {
         KeyRange key = KeyRange.Single(name);
         await _backoff.WaitAsync(name, CancellationToken.None).InPlace();
@@ -96,7 +96,7 @@ public sealed class Counters
         KeyValue? current = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
         while (true)
         {
-            long value = Read(current);
+            long value = ParseValue(current);
             long?[] values = new long?[amounts.Count];
             for (int i = 0; i < values.Length; i++)
             {
@@ -107,13 +107,13 @@ public sealed class Counters
             Operation[] put = values.All(static result => result is null)
                 ? []
                 : [Operation.Put(key.Start, encoded, PutOptions.KeepingLease(current?.Lease))];
-            TransactionResult? added = await _store.TryCommitAsync(
+            TransactionResult? commitResult = await _store.TryCommitAsync(
                 Transaction.When(Compare.ModRevision(key).Equal(current?.ModRevision ?? 0)).Then(put).Else(Operation.Range(key))).InPlace();
-            _backoff.Record(name, current, start, writes: added is { Succeeded: false } ? 0 : 1);
-            if (added is null or { Succeeded: true })
+            _backoff.RecordAttempt(name, current, start, writes: commitResult is { Succeeded: false } ? 0 : 1);
+            if (commitResult is null or { Succeeded: true })
                 return values;
             start = _time.GetTimestamp();
-            current = ((RangeResult)added.Results[0]).Items is [var pair] ? pair : null;
+            current = ((RangeResult)commitResult.Results[0]).Items is [var pair] ? pair : null;
         }
     }
 

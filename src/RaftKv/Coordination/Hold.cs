@@ -29,7 +29,7 @@ public abstract class Hold : IAsyncDisposable
     /// Callbacks registered on the token run on the thread pool. If someone deletes the holder's key or revokes its lease, the next waiter acquires
     /// the hold immediately, and the token is canceled shortly afterward.
     /// </remarks>
-    public CancellationToken Lost => _entry.Lease.Lost;
+    public CancellationToken Lost => _entry.Lease.LostToken;
 
     /// <summary>
     /// Whether the hold is still valid. This checks the clock, so it is accurate after a process pause, when <see cref="Lost"/> may lag.

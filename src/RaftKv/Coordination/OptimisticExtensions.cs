@@ -26,7 +26,7 @@ public static class OptimisticExtensions
         this IKeyValueStore store, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(function);
-        return Coordinator.Of(store).Transactions.RunAsync(function, cancellationToken);
+        return CoordinationServices.Of(store).Transactions.RunAsync(function, cancellationToken);
     }
 
     /// <inheritdoc cref="TransactAsync{T}"/>
@@ -60,7 +60,7 @@ public static class OptimisticExtensions
         this IKeyValueStore store, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
-        return RunAsync(Coordinator.Of(store).Updates);
+        return RunAsync(CoordinationServices.Of(store).Updates);
 
         async ValueTask<T?> RunAsync(UpdatePipeline updates)
         {
@@ -70,7 +70,7 @@ public static class OptimisticExtensions
 
             byte[]? Compute(KeyValue? pair)
             {
-                value = update(pair is null ? default : JsonValues.Read(pair, type));
+                value = update(pair is null ? default : JsonValueDeserializer.Read(pair, type));
                 return value is null ? null : JsonSerializer.SerializeToUtf8Bytes(value, type);
             }
         }

@@ -17,14 +17,14 @@ public static class ViewExtensions
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(type);
-        RangeFollower<PrefixSnapshot<T>> follower = new(
+        WatchedRangeCache<PrefixSnapshot<T>> rangeCache = new(
             store,
             KeyRange.Prefix(prefix),
             (previous, changes, revision) =>
                 PrefixSnapshot<T>.Apply(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
-            StoreEnvironment.TimeOf(store),
+            StoreEnvironment.TimeProviderOf(store),
             nameof(PrefixView<>));
-        await follower.StartAsync(cancellationToken).InPlace();
-        return new PrefixView<T>(follower);
+        await rangeCache.StartAsync(cancellationToken).InPlace();
+        return new PrefixView<T>(rangeCache);
     }
 }

@@ -1,4 +1,4 @@
-using static RaftKv.Diagnostics.FindingText;
+using static RaftKv.Diagnostics.FindingFormatter;
 
 namespace RaftKv.Diagnostics;
 
@@ -30,16 +30,17 @@ internal static class AvailabilityChecks
         MemberFacts[] running = [.. facts.Answers.Where(static report => report.Fault is null)];
         ListedMember[] voters = [.. facts.Members.Where(static member => member.Votes)];
         if (running.Length > 0 && running.All(static report => report.Leader is null))
-            yield return NoLeader(facts, running, voters);
+            yield return NoLeaderFinding(facts, running, voters);
         else if (facts.FindLeader() is { } leader && voters.Length < leader.VotersWanted)
         {
             yield return new Finding(
-                CheckNames.Quorum, IsCritical: false, [], $"The cluster has {Count(voters.Length, "voter")}, but `Voters` is {leader.VotersWanted}.",
+                CheckNames.Quorum, IsCritical: false, [],
+                $"The cluster has {FormatCount(voters.Length, "voter")}, but `Voters` is {leader.VotersWanted}.",
                 "Start more replicas, or lower `Voters`.");
         }
     }
 
-    private static Finding NoLeader(ClusterFacts facts, MemberFacts[] running, ListedMember[] voters)
+    private static Finding NoLeaderFinding(ClusterFacts facts, MemberFacts[] running, ListedMember[] voters)
     {
         if (voters.Length == 0)
         {
@@ -49,19 +50,19 @@ internal static class AvailabilityChecks
         }
         string[] missing = [.. voters.Where(voter => running.All(report => report.Id != voter.Id)).Select(static voter => voter.Name)];
         int reachable = voters.Length - missing.Length;
-        if (!QuorumLoss.IsLost(voters.Length, reachable))
+        if (!QuorumLossDiagnosis.IsLost(voters.Length, reachable))
         {
             return new Finding(
                 CheckNames.Quorum, IsCritical: true, [], "There is no leader although a quorum of voters is reachable, so writes fail.",
                 "Read the members' logs. Elections fail if a disk or the network takes longer than the election timeout: raise `TickInterval` "
                 + "(server: `--election-timeout`).");
         }
-        string newest = facts.NameOf(running.MaxBy(static report => (report.LastTerm, report.LastIndex))!.Id);
+        string mostUpToDateName = facts.NameOf(running.MaxBy(static report => (report.LastTerm, report.LastIndex))!.Id);
         return new Finding(
             CheckNames.Quorum, IsCritical: true, missing,
-            $"The quorum is lost, so writes fail: {reachable} of {voters.Length} voters are reachable. Missing: {Members(missing)}.",
-            $"Start the missing members, or repair the network. Only if they are permanently lost, stop member {newest}, which has the newest log "
-            + "of the reachable members, and run `raftkv force-new-cluster` on its directory.");
+            $"The quorum is lost, so writes fail: {reachable} of {voters.Length} voters are reachable. Missing: {FormatMembers(missing)}.",
+            $"Start the missing members, or repair the network. Only if they are permanently lost, stop member {mostUpToDateName}, which has the "
+            + "newest log of the reachable members, and run `raftkv force-new-cluster` on its directory.");
     }
 
     private static IEnumerable<Finding> CheckUnreachable(ClusterFacts facts)
@@ -72,14 +73,15 @@ internal static class AvailabilityChecks
         foreach (ListedMember member in facts.Members.Where(member => health.Absent.Contains(member.Id)))
         {
             string location = member.Address is null ? "" : $" at {member.Address}";
-            string tolerance = !member.Votes ? "It is not a voter."
+            string toleranceText = !member.Votes ? "It is not a voter."
                 : health.FailuresTolerated == 0 ? "One more failure stops all writes."
-                : $"The cluster tolerates {Count(health.FailuresTolerated, "more failure")}.";
+                : $"The cluster tolerates {FormatCount(health.FailuresTolerated, "more failure")}.";
             string adviceIfLost = isAutomatic ? "start another replica: the cluster replaces the member automatically"
                 : member.Votes ? "use `raftkv member remove` and `raftkv member add`"
                 : "use `raftkv member remove`";
             yield return new Finding(
-                CheckNames.Member, IsCritical: false, [member.Name], $"Member {member.Name}{location} is unreachable from the leader. {tolerance}",
+                CheckNames.Member, IsCritical: false, [member.Name],
+                $"Member {member.Name}{location} is unreachable from the leader. {toleranceText}",
                 $"Start it, or repair its network. If it is permanently lost, {adviceIfLost}.");
         }
     }
@@ -113,8 +115,8 @@ internal static class AvailabilityChecks
                 continue;
             yield return new Finding(
                 CheckNames.Lag, IsCritical: false, [member.Name],
-                $"Member {member.Name} lacks {Count(behind, "entry", "entries")} that the leader committed more than "
-                + $"{Duration(Diagnosis.LagInterval)} ago.",
+                $"Member {member.Name} lacks {FormatCount(behind, "entry", "entries")} that the leader committed more than "
+                + $"{FormatDuration(ClusterDiagnoser.LagSampleInterval)} ago.",
                 "This is normal just after a start. Otherwise check the member's disk, CPU and network. Do not restart another member until "
                 + "`raftkv status` shows that this one has caught up.");
         }

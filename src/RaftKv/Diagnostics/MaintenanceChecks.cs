@@ -1,5 +1,5 @@
 using System.Globalization;
-using static RaftKv.Diagnostics.FindingText;
+using static RaftKv.Diagnostics.FindingFormatter;
 
 namespace RaftKv.Diagnostics;
 
@@ -30,13 +30,13 @@ internal static class MaintenanceChecks
             CertificateFacts certificate = holders.Key;
             string[] names = [.. holders.Select(response => facts.NameOf(response.Id))];
             TimeSpan remaining = certificate.NotAfter - holders.Max(static response => response.Time);
-            string end = certificate.NotAfter.UtcDateTime.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture);
+            string expiryDate = certificate.NotAfter.UtcDateTime.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture);
             string expiryText = remaining > TimeSpan.Zero
-                ? $"expires in {Duration(remaining)}, at {end} UTC"
-                : $"expired at {end} UTC: new connections are refused";
+                ? $"expires in {FormatDuration(remaining)}, at {expiryDate} UTC"
+                : $"expired at {expiryDate} UTC: new connections are refused";
             yield return new Finding(
                 CheckNames.Certificate, remaining <= TimeSpan.Zero, names,
-                $"The certificate '{certificate.Subject}' of {Members(names)}, for {certificate.Purpose}, {expiryText}.", RenewAdvice);
+                $"The certificate '{certificate.Subject}' of {FormatMembers(names)}, for {certificate.Purpose}, {expiryText}.", RenewAdvice);
         }
     }
 
@@ -51,11 +51,13 @@ internal static class MaintenanceChecks
     {
         if (facts.FindBackup() is not { } backup || backup is { IsOverdue: false, Failure: null })
             yield break;
-        string last = backup.AgeSeconds is { } age
-            ? $"The last good backup is {Duration(TimeSpan.FromSeconds(age))} old."
+        string lastBackupText = backup.AgeSeconds is { } age
+            ? $"The last good backup is {FormatDuration(TimeSpan.FromSeconds(age))} old."
             : "There is no good backup.";
         yield return new Finding(
-            CheckNames.Backup, backup.IsOverdue, [], backup.Failure is null ? last : $"{last} The last attempt failed: {backup.Failure}",
+            CheckNames.Backup, backup.IsOverdue, [], backup.Failure is null
+                ? lastBackupText
+                : $"{lastBackupText} The last attempt failed: {backup.Failure}",
             "Check that every member can write to the folder of `Backup` (server: `--backup-folder`), and that it has space. Meanwhile, back up with "
             + "`raftkv snapshot save`.");
     }

@@ -15,15 +15,15 @@ namespace RaftKv.Diagnostics;
 /// <param name="options">The store's options.</param>
 /// <param name="snapshot">Returns the member's status.</param>
 /// <param name="addFacts">Adds the facts of higher-level components. It must not read files.</param>
-/// <param name="backups">Returns the backup status.</param>
+/// <param name="getBackupStatus">Returns the backup status.</param>
 internal sealed class MemberInspector(
     IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Func<KeyValueStoreStatus> snapshot,
-    Action<MemberFacts> addFacts, Func<BackupStatus?> backups)
+    Action<MemberFacts> addFacts, Func<BackupStatus?> getBackupStatus)
 {
     /// <summary>The maximum length of each list, so that the facts fit in a datagram.</summary>
     public const int ItemsMax = 256;
 
-    private readonly DirectoryUsage _usage = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
+    private readonly DiskUsageMeter _usage = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
 
     /// <summary>Additional certificates to monitor, by purpose. The certificates for connections between members are always monitored.</summary>
     public ConcurrentDictionary<string, Func<X509Certificate2Collection>> Certificates { get; } = new();
@@ -31,8 +31,8 @@ internal sealed class MemberInspector(
     /// <summary>Returns the facts that are available without reading any file.</summary>
     public MemberFacts InspectInMemory()
     {
-        KeyValueStoreStatus store = snapshot();
-        RaftNodeStatus status = store.NodeStatus!;
+        KeyValueStoreStatus storeStatus = snapshot();
+        RaftNodeStatus status = storeStatus.NodeStatus!;
         MemberFacts facts = new()
         {
             Id = status.NodeId.Value,
@@ -41,18 +41,18 @@ internal sealed class MemberInspector(
             Process = Environment.ProcessId,
             Time = TimeProvider.System.GetUtcNow(),
             Term = status.Raft.Term.Value,
-            Leader = status.StopReason is null ? store.Leader?.Value : null,
+            Leader = status.StopReason is null ? storeStatus.Leader?.Value : null,
             LastTerm = status.Raft.Last.Term.Value,
             LastIndex = status.Raft.Last.Index.Value,
             Committed = status.Raft.Commit.Value,
             Applied = status.Applied.Value,
-            Revision = store.Revision,
-            CompactedRevision = store.CompactedRevision,
-            StoreBytes = store.StoreBytes,
-            StoreBytesUsed = store.StoreBytesUsed,
-            HistoryWarning = store.HistoryWarning,
-            Conflict = store.Conflict,
-            QuotaBytes = Machine.StoreSpace.QuotaOf(options.StoreBytesMax),
+            Revision = storeStatus.Revision,
+            CompactedRevision = storeStatus.CompactedRevision,
+            StoreBytes = storeStatus.StoreBytes,
+            StoreBytesUsed = storeStatus.StoreBytesUsed,
+            HistoryWarning = storeStatus.HistoryWarning,
+            Conflict = storeStatus.Conflict,
+            QuotaBytes = Machine.StoreSpaceMonitor.QuotaOf(options.StoreBytesMax),
             VotersWanted = options is { Peers: null, PeerSource: null } ? 0 : options.Voters,
             MemoryBytes = Environment.WorkingSet,
             Fault = status.StopReason?.Message,
@@ -79,7 +79,7 @@ internal sealed class MemberInspector(
         MemberFacts facts = InspectInMemory();
         (facts.DirectoryBytes, facts.FreeBytes) = _usage.Measure();
         AddCertificates(facts);
-        if (backups() is { } backup)
+        if (getBackupStatus() is { } backup)
             facts.Backup = new(backup.IsOverdue, backup.LastGood is null ? null : backup.Age.TotalSeconds, backup.Revision, backup.Failure);
         if (hashRevision > 0)
             AddHash(facts, hashRevision);
@@ -92,7 +92,7 @@ internal sealed class MemberInspector(
         {
             long memory = options.DivideMemory().AnswerBytes;
             facts.Hash = reader.Read(snapshot =>
-                snapshot.TryHash(revision, Machine.TransientRecords.Read(snapshot), memory, out uint hash) == Storage.Mvcc.RevisionStatus.Ok
+                snapshot.TryHash(revision, Machine.TransientValueRuleRecords.Read(snapshot), memory, out uint hash) == Storage.Mvcc.RevisionStatus.Ok
                     ? new HashFacts(snapshot.CompactedRevision, revision, hash)
                     : null);
         }
@@ -114,8 +114,8 @@ internal sealed class MemberInspector(
                 found.AddRange(
                     ChainOf(source.Current()).Concat(ChainOf(source.CurrentForDialing())).Select(certificate => Describe("members", certificate)));
             }
-            foreach ((string purpose, Func<X509Certificate2Collection> current) in Certificates)
-                found.AddRange(current().Select(certificate => Describe(purpose, certificate)));
+            foreach ((string purpose, Func<X509Certificate2Collection> getCertificates) in Certificates)
+                found.AddRange(getCertificates().Select(certificate => Describe(purpose, certificate)));
         }
         catch (Exception e)
         {

@@ -1,4 +1,4 @@
-using static RaftKv.Diagnostics.FindingText;
+using static RaftKv.Diagnostics.FindingFormatter;
 
 namespace RaftKv.Diagnostics;
 
@@ -7,7 +7,7 @@ internal static class StorageChecks
 {
     // The default heartbeat interval. Every write waits for a flush, and at ten times this latency a leader hands over to a faster member.
     private const double FlushMillisecondsMax = 100;
-    private const int FlushesMin = 5;
+    private const int FlushSamplesMin = 5;
 
     // Room for new log segments. The check adds the store's size, because a state transfer or a backup needs that much again.
     private const long FreeBytesMin = 256L * 1024 * 1024;
@@ -21,12 +21,13 @@ internal static class StorageChecks
 
     private static IEnumerable<Finding> CheckDisk(MemberFacts report, string name)
     {
-        if (report is { Flushes: >= FlushesMin, FlushMilliseconds: >= FlushMillisecondsMax })
+        if (report is { Flushes: >= FlushSamplesMin, FlushMilliseconds: >= FlushMillisecondsMax })
         {
             string leaderAdvice = report.Leader == report.Id ? " Meanwhile, transfer leadership with `raftkv move-leader`." : "";
             yield return new Finding(
                 CheckNames.Flush, IsCritical: false, [name],
-                $"The disk of member {name} is slow: half of its last {report.Flushes} flushes took {Number(report.FlushMilliseconds)} ms or more.",
+                $"The disk of member {name} is slow: half of its last {report.Flushes} flushes took {FormatNumber(report.FlushMilliseconds)} ms or "
+                + "more.",
                 $"Move the log to a separate, fast disk with `LogDirectory` (server: `--wal-dir`).{leaderAdvice}");
         }
         if (report.IsShortOfSpace || report.FreeBytes < FreeBytesMin + report.StoreBytesUsed)
@@ -35,7 +36,7 @@ internal static class StorageChecks
                 CheckNames.Space, report.IsShortOfSpace, [name],
                 report.IsShortOfSpace
                     ? $"The disk of member {name} is full, so the member rejects puts."
-                    : $"The disk of member {name} has only {Size(report.FreeBytes!.Value)} free.",
+                    : $"The disk of member {name} has only {FormatSize(report.FreeBytes!.Value)} free.",
                 $"Free space on the disk or enlarge it; or {FreeSpaceAdvice}.");
         }
     }
@@ -69,14 +70,14 @@ internal static class StorageChecks
         {
             yield return new Finding(
                 CheckNames.Space, IsCritical: false, [],
-                $"The store uses {Size(fullest.StoreBytesUsed)}. Puts are rejected when it reaches {Size(fullest.QuotaBytes)}.",
+                $"The store uses {FormatSize(fullest.StoreBytesUsed)}. Puts are rejected when it reaches {FormatSize(fullest.QuotaBytes)}.",
                 $"To free space, {FreeSpaceAdvice}; or {RaiseQuotaAdvice}.");
         }
         if (facts.Answers.FirstOrDefault(static report => report.HistoryWarning is not null) is { } bloated)
         {
             yield return new Finding(
                 CheckNames.History, IsCritical: false, [],
-                $"Most of the store's {Size(bloated.StoreBytesUsed)} are old revisions, and no retention is configured.",
+                $"Most of the store's {FormatSize(bloated.StoreBytesUsed)} are old revisions, and no retention is configured.",
                 "Set `HistoryBytesMax` (server: `--auto-compaction-retention`). `raftkv compact` removes them once.");
         }
     }
@@ -115,12 +116,13 @@ internal static class StorageChecks
         return groups[0].Length > others.Length
             ? new Finding(
                 CheckNames.Hash, IsCritical: true, others,
-                $"Up to revision {Number(revision)} the history of {Members(others)} differs from that of {Members(groups[0])}.",
-                $"Members repair this automatically unless `AttestationInterval` is zero. If it persists, stop {Members(others)}, check memory and "
-                + "disk, and restart with an empty directory.")
+                $"Up to revision {FormatNumber(revision)} the history of {FormatMembers(others)} differs from that of {FormatMembers(groups[0])}.",
+                $"Members repair this automatically unless `AttestationInterval` is zero. If it persists, stop {FormatMembers(others)}, check "
+                + "memory and disk, and restart with an empty directory.")
             : new Finding(
                 CheckNames.Hash, IsCritical: true, [.. groups[0], .. others],
-                $"Up to revision {Number(revision)} {Members([.. groups[0], .. others])} hold different histories, and no majority agrees.",
+                $"Up to revision {FormatNumber(revision)} {FormatMembers([.. groups[0], .. others])} hold different histories, and no majority "
+                + "agrees.",
                 "Back up each with `raftkv snapshot save`, decide which is correct, and restart the others with empty directories.");
     }
 

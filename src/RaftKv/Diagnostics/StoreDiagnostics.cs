@@ -18,7 +18,7 @@ public sealed class StoreDiagnostics
     internal StoreDiagnostics(IRaftNode node, string cluster, MemberInspector inspector)
     {
         (_node, ClusterId, _inspector) = (node, cluster, inspector);
-        Exchange = new FactsExchange(node, inspector.Inspect);
+        Exchange = new MemberDiagnosticsExchange(node, inspector.Inspect);
     }
 
     /// <inheritdoc cref="KeyValueStoreOptions.ClusterId"/>
@@ -28,7 +28,7 @@ public sealed class StoreDiagnostics
     /// <value>By default, the member's ID in decimal. A server uses hexadecimal, as etcd does.</value>
     public Func<NodeId, string> NameOf { get; set; } = static member => member.ToString();
 
-    internal FactsExchange Exchange { get; }
+    internal MemberDiagnosticsExchange Exchange { get; }
 
     /// <summary>Returns a server's <c>--name</c>, or an empty string if the member has none.</summary>
     internal Func<NodeId, string> ServerNameOf { get; set; } = static _ => "";

@@ -1,4 +1,4 @@
-using static RaftKv.Diagnostics.FindingText;
+using static RaftKv.Diagnostics.FindingFormatter;
 
 namespace RaftKv.Diagnostics;
 
@@ -20,7 +20,7 @@ internal static class ZoneChecks
         string[] names = [.. quorumZone.Select(static member => member.Name)];
         yield return new Finding(
             CheckNames.Zone, IsCritical: false, names,
-            $"Zone {quorumZone.Key} holds a quorum ({Members(names)}), so its failure stops all writes. Member {learner.Name} in zone "
+            $"Zone {quorumZone.Key} holds a quorum ({FormatMembers(names)}), so its failure stops all writes. Member {learner.Name} in zone "
             + $"{ZoneOf(facts, learner)} does not vote.",
             facts.Answers.Any(static report => report.VotersWanted > 0)
                 ? $"The cluster moves a vote automatically once member {learner.Name} has been healthy for some minutes. If not, check its disk and "

@@ -11,13 +11,13 @@ internal sealed class BackupKey
 {
     private const int KeyBytes = 32;
 
-    private readonly byte[] _stretched;
+    private readonly byte[] _stretchedKey;
 
     public BackupKey(string text)
     {
-        _stretched = new SecretKey(text).Stretched;
+        _stretchedKey = new SharedSecretKeys(text).DerivedKey;
         Span<byte> id = stackalloc byte[sizeof(long)];
-        HKDF.Expand(HashAlgorithmName.SHA256, _stretched, id, "raftkv backup key id"u8);
+        HKDF.Expand(HashAlgorithmName.SHA256, _stretchedKey, id, "raftkv backup key id"u8);
         Id = BinaryPrimitives.ReadInt64LittleEndian(id) | 1;
     }
 
@@ -29,10 +29,10 @@ internal sealed class BackupKey
     /// <summary>
     /// Creates the cipher of one file. Its key depends on the name and the salt, so renamed files and parts of other files are rejected.
     /// </summary>
-    public AesGcm CipherOf(string name, ReadOnlySpan<byte> salt)
+    public AesGcm CreateFileCipher(string name, ReadOnlySpan<byte> salt)
     {
         Span<byte> key = stackalloc byte[KeyBytes];
-        HKDF.DeriveKey(HashAlgorithmName.SHA256, _stretched, key, salt, Encoding.UTF8.GetBytes($"raftkv backup file {name}"));
-        return new AesGcm(key, EncryptedFormat.TagBytes);
+        HKDF.DeriveKey(HashAlgorithmName.SHA256, _stretchedKey, key, salt, Encoding.UTF8.GetBytes($"raftkv backup file {name}"));
+        return new AesGcm(key, EncryptedBackupFormat.TagBytes);
     }
 }

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using static RaftKv.Encryption.EncryptedFormat;
+using static RaftKv.Encryption.EncryptedBackupFormat;
 
 namespace RaftKv.Encryption;
 
@@ -21,10 +21,10 @@ internal sealed class DecryptingStream : SequentialStream
     /// <param name="file">The file, at its beginning.</param>
     /// <param name="name">The name that the file was encrypted under.</param>
     /// <param name="keys">The keys to choose from.</param>
-    /// <param name="subject">What messages call the file. The default is its name.</param>
+    /// <param name="displayName">What messages call the file. The default is its name.</param>
     /// <exception cref="InvalidDataException">The header is truncated or damaged. Reads throw it for the rest of the file.</exception>
     /// <exception cref="RaftKvException">The file needs another key. That is not damage, so no caller may skip or replace the file.</exception>
-    public DecryptingStream(Stream file, string name, BackupKeys keys, string? subject = null)
+    public DecryptingStream(Stream file, string name, BackupKeyRing keys, string? displayName = null)
     {
         _file = file;
         int read = file.ReadAtLeast(_buffer.AsSpan(0, KeyIdOffset), KeyIdOffset, throwOnEndOfStream: false);
@@ -39,8 +39,8 @@ internal sealed class DecryptingStream : SequentialStream
         if (Crc32C.Compute(_buffer.AsSpan(..ChecksumOffset)) != BinaryPrimitives.ReadUInt32LittleEndian(_buffer.AsSpan(ChecksumOffset)))
             throw new InvalidDataException("its encryption header is damaged");
         KeyId = BinaryPrimitives.ReadInt64LittleEndian(_buffer.AsSpan(KeyIdOffset));
-        BackupKey key = keys.Find(KeyId) ?? throw MissingKey(subject ?? name, keys);
-        _cipher = key.CipherOf(name, _buffer.AsSpan(SaltOffset..ChecksumOffset));
+        BackupKey key = keys.Find(KeyId) ?? throw MissingKeyError(displayName ?? name, keys);
+        _cipher = key.CreateFileCipher(name, _buffer.AsSpan(SaltOffset..ChecksumOffset));
         _buffer = new byte[PartBytes + TagBytes];
     }
 
@@ -73,8 +73,8 @@ internal sealed class DecryptingStream : SequentialStream
         base.Dispose(disposing);
     }
 
-    private RaftKvException MissingKey(string subject, BackupKeys keys) => new(
-        $"{subject} is encrypted with {keys.DescribeMissing(KeyId)}. Set the key that encrypted the file as BackupEncryptionKey or "
+    private RaftKvException MissingKeyError(string displayName, BackupKeyRing keys) => new(
+        $"{displayName} is encrypted with {keys.DescribeMissing(KeyId)}. Set the key that encrypted the file as BackupEncryptionKey or "
         + "PreviousBackupEncryptionKey (--backup-encryption-key-file, --previous-backup-encryption-key-file).",
         WriteOutcome.NotApplied)
     { Error = RaftKvError.Storage };
@@ -92,7 +92,7 @@ internal sealed class DecryptingStream : SequentialStream
         try
         {
             cipher.Decrypt(
-                Nonce(scratch, _partNumber++, isLast), _buffer.AsSpan(0, length), _buffer.AsSpan(length, TagBytes), _buffer.AsSpan(0, length));
+                WriteNonce(scratch, _partNumber++, isLast), _buffer.AsSpan(0, length), _buffer.AsSpan(length, TagBytes), _buffer.AsSpan(0, length));
         }
         catch (AuthenticationTagMismatchException mismatch)
         {

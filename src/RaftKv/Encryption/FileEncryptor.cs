@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using static RaftKv.Encryption.EncryptedFormat;
+using static RaftKv.Encryption.EncryptedBackupFormat;
 
 namespace RaftKv.Encryption;
 
@@ -19,7 +19,7 @@ internal sealed class FileEncryptor : IDisposable
         BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(KeyIdOffset), key.Id);
         RandomNumberGenerator.Fill(header.AsSpan(SaltOffset..ChecksumOffset));
         BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(ChecksumOffset), Crc32C.Compute(header.AsSpan(..ChecksumOffset)));
-        (Header, _cipher) = (header, key.CipherOf(name, header.AsSpan(SaltOffset..ChecksumOffset)));
+        (Header, _cipher) = (header, key.CreateFileCipher(name, header.AsSpan(SaltOffset..ChecksumOffset)));
     }
 
     /// <summary>The first bytes of the file.</summary>
@@ -66,7 +66,7 @@ internal sealed class FileEncryptor : IDisposable
         (int length, _bufferedBytes) = (_bufferedBytes, 0);
         Span<byte> content = _part.AsSpan(LengthBytes, length);
         BinaryPrimitives.WriteInt32LittleEndian(_part, length);
-        Span<byte> nonce = Nonce(stackalloc byte[NonceBytes], _partNumber++, isLast: length < PartBytes);
+        Span<byte> nonce = WriteNonce(stackalloc byte[NonceBytes], _partNumber++, isLast: length < PartBytes);
         _cipher.Encrypt(nonce, content, content, _part.AsSpan(LengthBytes + length, TagBytes));
         return _part.AsMemory(0, LengthBytes + length + TagBytes);
     }

@@ -26,7 +26,7 @@ internal sealed class ErasureStarter(
     public static readonly TimeSpan ObjectSnapshotTimeout = TimeSpan.FromSeconds(30);
 
     // Holds the revision of the last forced request.
-    private const string ForcedRecord = "raftkv/forced-erasure";
+    private const string ForcedErasureRecordName = "raftkv/forced-erasure";
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan BackupRetryDelay = TimeSpan.FromSeconds(5);
@@ -44,7 +44,7 @@ internal sealed class ErasureStarter(
     private bool IsPending => !_isStopped && node.Status.StopReason is null && machine.Erasure.PendingRevision > 0;
 
     // Before format 8, the leader may run a release that leaves this work to the caller's member.
-    private bool IsResponsible => IsPending && (node.Status.LeadingTerm is not null
+    private bool ShouldStartErasure => IsPending && (node.Status.LeadingTerm is not null
         || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth && Volatile.Read(ref _localRequestRevision) > machine.Erasure.Revision));
 
     /// <summary>Requests an erasure, and returns the request's revision.</summary>
@@ -57,7 +57,7 @@ internal sealed class ErasureStarter(
         machine.ErasureProgress.Notify();
         if (isForced)
         {
-            RecordChange forced = new() { Name = ForcedRecord, Value = KeyRange.Bytes(revision.ToString(CultureInfo.InvariantCulture)) };
+            RecordChange forced = new() { Name = ForcedErasureRecordName, Value = KeyRange.Bytes(revision.ToString(CultureInfo.InvariantCulture)) };
             await proposer.RunAsync(new ChangeRecordsCommand([forced]), cancellationToken).InPlace();
         }
         return revision;
@@ -70,8 +70,8 @@ internal sealed class ErasureStarter(
             return false;
         BackupState state = BackupState.Read(view);
         // After a gap, the backups resume with a new full backup, so waiting for a failing target would save none of these revisions.
-        bool hasGap = state.Last is null || state.Last.Revision < view.CompactedRevision;
-        return (state.Last?.Revision ?? 0) < revision && !(hasGap && state.Failure is not null);
+        bool hasGap = state.LastChangeFile is null || state.LastChangeFile.Revision < view.CompactedRevision;
+        return (state.LastChangeFile?.Revision ?? 0) < revision && !(hasGap && state.Failure is not null);
     }
 
     /// <summary>Starts the work if a request is pending. Does not block.</summary>
@@ -89,19 +89,19 @@ internal sealed class ErasureStarter(
     public void Stop() => _isStopped = true;
 
     // The erasure compacts the forced request's revision, and so does a restore. The record then no longer applies.
-    private static bool IsForced(MvccReadTransaction view) => view.GetBlob(BlobNames.Record(KeyRange.Bytes(ForcedRecord))) is { } blob
-        && long.TryParse(StoredRecords.Read(ForcedRecord, blob).Value.Span, CultureInfo.InvariantCulture, out long revision)
+    private static bool IsForced(MvccReadTransaction view) => view.GetBlob(BlobNames.Record(KeyRange.Bytes(ForcedErasureRecordName))) is { } blob
+        && long.TryParse(StoredRecordTable.Decode(ForcedErasureRecordName, blob).Value.Span, CultureInfo.InvariantCulture, out long revision)
         && revision > view.CompactedRevision;
 
     private async Task RunAsync()
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         while (ShouldContinue())
         {
             try
             {
-                await waiter.WaitAsync(() => IsResponsible || !IsPending, Timeout.InfiniteTimeSpan).InPlace();
-                if (IsResponsible)
+                await waiter.WaitAsync(() => ShouldStartErasure || !IsPending, Timeout.InfiniteTimeSpan).InPlace();
+                if (ShouldStartErasure)
                     await StartAsync().InPlace();
             }
             catch (Exception failure)
@@ -127,23 +127,24 @@ internal sealed class ErasureStarter(
         long calledAt = 0;
         List<string> objects = [];
         await waiter.WaitAsync(
-            () => !IsResponsible || (objects = OldCommands.FindObjects(reader, calledAt = machine.ErasureCalledAt)).Count == 0,
+            () =>
+                !ShouldStartErasure || (objects = UnerasedObjectFinder.FindObjects(reader, calledAt = machine.UserErasureRequestRevision)).Count == 0,
             ObjectSnapshotTimeout).InPlace();
         // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
-        if (IsResponsible && OldCommands.HasObjects(reader))
+        if (ShouldStartErasure && UnerasedObjectFinder.HasObjects(reader))
             await ProposeAsync(new EraseCommand(ErasureStep.Request, member: node.Status.NodeId.Value)).InPlace();
         long revision = machine.Erasure.RequestedRevision;
         // The erasure would also count for a call that has arrived meanwhile, so the objects must be checked for that call first.
-        if (machine.ErasureCalledAt != calledAt || !await WaitForBackupAsync(revision).InPlace())
+        if (machine.UserErasureRequestRevision != calledAt || !await WaitForBackupAsync(revision).InPlace())
             return;
-        await ProposeAsync(new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureText.Join(objects)))).InPlace();
+        await ProposeAsync(new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureTextCodec.Join(objects)))).InPlace();
     }
 
     // Returns false if another member has taken over.
     private async Task<bool> WaitForBackupAsync(long revision)
     {
         bool isReady = false;
-        bool CanStopWaiting() => !IsResponsible || (isReady = !reader.Read(view => AwaitsBackup(view, revision)));
+        bool CanStopWaiting() => !ShouldStartErasure || (isReady = !reader.Read(view => AwaitsBackup(view, revision)));
         for (bool hasWarned = false; !await waiter.WaitAsync(CanStopWaiting, BackupRetryDelay).InPlace(); hasWarned = true)
         {
             if (!hasWarned)

@@ -28,8 +28,8 @@ internal sealed class ErasureWaiter(IRaftNode node, ProgressSignal progress)
                 RaftNodeStatus known = node.Status;
                 if (known.StopReason is { } reason)
                     throw new RaftKvException(reason.Message, WriteOutcome.Unknown, null, reason) { Error = reason.Error };
-                await new ReadThread(node, cancellationToken);
-                Task progressed = progress.Next;
+                await new ReadThreadAwaitable(node, cancellationToken);
+                Task progressed = progress.NextNotification;
                 if (condition())
                     return true;
                 if (deadline.IsCompleted)

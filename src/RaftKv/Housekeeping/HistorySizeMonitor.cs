@@ -10,28 +10,28 @@ internal sealed class HistorySizeMonitor
     private const long Mebibyte = 1024 * 1024;
 
     // Smaller stores get no warning, so their history need not be measured.
-    private const long WarningBytesMin = HistoryPolicy.LargeStoreBytes;
+    private const long WarningBytesMin = HistoryLimitPolicy.LargeStoreBytes;
 
     // The most history that one pass measures. After a start, a long history takes several passes.
-    private const long PassBytesMax = 256 * Mebibyte;
+    private const long BytesPerPassMax = 256 * Mebibyte;
 
     private readonly IRaftNode _node;
     private readonly StoreReader _reader;
     private readonly ILogger _logger;
     private readonly long _stepBytes;
-    private readonly HistoryMeter _meter;
+    private readonly HistorySizeMeter _meter;
     private long _bytesMax;
     private int _isMeasuring;
     private volatile string? _warning;
 
-    public HistorySizeMonitor(IRaftNode node, StoreReader reader, HistoryPolicy policy, ILogger logger)
+    public HistorySizeMonitor(IRaftNode node, StoreReader reader, HistoryLimitPolicy policy, ILogger logger)
     {
         (_node, _reader, Policy, _logger, _bytesMax) = (node, reader, policy, logger, policy.ConfiguredLimit);
         _stepBytes = Math.Min(4 * Mebibyte, (_bytesMax == 0 ? policy.DefaultLimit : _bytesMax) / 16);
-        _meter = new HistoryMeter(_stepBytes);
+        _meter = new HistorySizeMeter(_stepBytes);
     }
 
-    public HistoryPolicy Policy { get; }
+    public HistoryLimitPolicy Policy { get; }
 
     /// <inheritdoc cref="KeyValueStoreStatus.HistoryWarning"/>
     public string? Warning => _warning;
@@ -62,7 +62,7 @@ internal sealed class HistorySizeMonitor
         try
         {
             Volatile.Write(ref _bytesMax, Policy.ReadLimit());
-            long steps = PassBytesMax / _stepBytes;
+            long steps = BytesPerPassMax / _stepBytes;
             while (steps > 0 && _reader.Read(_meter.Measure))
                 steps--;
             if (IsUnlimited)

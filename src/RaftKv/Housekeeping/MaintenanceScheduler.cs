@@ -21,14 +21,14 @@ internal sealed class MaintenanceScheduler : IDisposable
 
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
-    private readonly StoreSpace _space;
+    private readonly StoreSpaceMonitor _space;
     private readonly StoreProposer _proposer;
     private readonly TimeSpan _attestationInterval;
     private readonly long _revisionsMax;
     private readonly TimeSpan _compactionInterval;
     private readonly bool _keepsAlarms;
-    private readonly HistorySamples? _samples;
-    private readonly HistorySizeMonitor _historySize;
+    private readonly RevisionAgeTracker? _revisionAges;
+    private readonly HistorySizeMonitor _historySizeMonitor;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly long _start;
@@ -43,20 +43,21 @@ internal sealed class MaintenanceScheduler : IDisposable
     private TimeSpan _consistentSince;
 
     public MaintenanceScheduler(
-        IRaftNode node, KeyValueStateMachine machine, StoreSpace space, StoreProposer proposer, HistorySizeMonitor size, KeyValueStoreOptions options)
+        IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor space, StoreProposer proposer, HistorySizeMonitor historySizeMonitor,
+        KeyValueStoreOptions options)
     {
-        (_node, _machine, _space, _proposer, _historySize) = (node, machine, space, proposer, size);
+        (_node, _machine, _space, _proposer, _historySizeMonitor) = (node, machine, space, proposer, historySizeMonitor);
         (_attestationInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
         (_revisionsMax, _keepsAlarms) = (options.HistoryRevisionsMax, options.AlarmsStay);
-        _samples = options.HistoryTimeMax > TimeSpan.Zero ? new HistorySamples(options.HistoryTimeMax) : null;
+        _revisionAges = options.HistoryTimeMax > TimeSpan.Zero ? new RevisionAgeTracker(options.HistoryTimeMax) : null;
         _logger = StoreLog.Of(options);
-        _time = options.TimeProvider == options.MemberTime ? node.Time : options.TimeProvider;
+        _time = options.TimeProvider == options.NodeTimeProvider ? node.Time : options.TimeProvider;
         _start = _time.GetTimestamp();
         _timer = node.Time.CreateTimer(static self => ((MaintenanceScheduler)self!).Tick(), this, _interval, _interval);
     }
 
     /// <summary>Given the revision that is due for compaction, returns the revision that may be compacted now. Null allows all of it.</summary>
-    public Func<long, long>? AllowCompaction { get; init; }
+    public Func<long, long>? LimitCompactionRevision { get; init; }
 
     /// <summary>Called at each pass while the member is the leader. It must not block.</summary>
     public required Action<RaftNodeStatus> OnLeaderTick { get; init; }
@@ -73,17 +74,17 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (_node.Status.IsWitness)
             OnWitnessTick?.Invoke();
         if (_machine.IsOpen && _node.Status.StopReason is null)
-            _historySize.Update(_machine.Store.UsedBytes);
+            _historySizeMonitor.Update(_machine.Store.UsedBytes);
         bool isLeader = _node.Status.LeadingTerm is not null;
         if (isLeader)
             OnLeaderTick(_node.Status);
         // Writes continue during the pass. Read this first, so that no alarm is raised before the history was considered.
         bool isFull = isLeader && _space.IsFull;
-        bool dropsHistory = isLeader && (isFull || _space.IsNearlyFull || _space.MustShrink) && _historySize.Policy.CanDropHistoryForWrites();
+        bool dropsHistory = isLeader && (isFull || _space.IsNearlyFull || _space.MustShrink) && _historySizeMonitor.Policy.CanDropHistoryForWrites();
         lock (_lock)
         {
             TimeSpan now = _time.GetElapsedTime(_start);
-            _samples?.Record(now, _machine.Signal.Revision);
+            _revisionAges?.Record(now, _machine.Signal.Revision);
             RaftNodeStatus status = _node.Status;
             if (status.LeadingTerm is not { } term)
                 return;
@@ -93,7 +94,7 @@ internal sealed class MaintenanceScheduler : IDisposable
                 : NextAlarmCommand(status, now, isFull, dropsHistory)
                     ?? (StoreCommand?)NextCompaction(now, dropsHistory) ?? NextRecordCommand(status);
             _isProposing |= command is not null;
-            if (dropsHistory || (_space.HasQuota && _historySize.BytesMax > 0))
+            if (dropsHistory || (_space.HasQuota && _historySizeMonitor.BytesMax > 0))
                 ShortenIntervalAfterWrites();
         }
         if (command is not null)
@@ -115,26 +116,26 @@ internal sealed class MaintenanceScheduler : IDisposable
         IReadOnlyList<StoreAlarm> alarms = _machine.Alarms;
         bool mayShrink = dropsHistory && (_machine.Store.CompactedRevision < _machine.Signal.Revision || _machine.Store.CompactionPending);
         if (isFull && !mayShrink && _space.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
-            return Raise(AlarmKind.NoSpace);
+            return RaiseAlarmCommand(AlarmKind.NoSpace);
         // Propose the alarm even if it is already active, because members compare their states only while new entries are applied.
         if (status.IsStateDisputed)
-            return Raise(AlarmKind.Corrupt);
+            return RaiseAlarmCommand(AlarmKind.Corrupt);
         StoreAlarm? cleared = alarms.FirstOrDefault(alarm => alarm.EndsByItself && IsResolved(alarm.Kind, now));
-        return cleared is null ? null : new ChangeAlarmCommand(cleared, clears: true);
+        return cleared is null ? null : new ChangeAlarmCommand(cleared, clearsAlarm: true);
     }
 
     private ChangeRecordsCommand? NextRecordCommand(RaftNodeStatus status) =>
-        status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _historySize.Policy.PendingRecord : null;
+        status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _historySizeMonitor.Policy.PendingRecordCommand : null;
 
-    private ChangeAlarmCommand Raise(AlarmKind kind) =>
-        new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_keepsAlarms }, clears: false);
+    private ChangeAlarmCommand RaiseAlarmCommand(AlarmKind kind) =>
+        new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_keepsAlarms }, clearsAlarm: false);
 
     // Corrupt is cleared only after the leader has compared the whole store and found no difference. It waits twice as long as one comparison takes.
     private bool IsResolved(AlarmKind kind, TimeSpan now)
     {
         if (kind == AlarmKind.NoSpace)
-            return _space.HasRoom;
-        long slices = 2 + (_machine.Store.UsedBytes / StoreSlice.SliceBytes);
+            return _space.IsWellBelowQuota;
+        long slices = 2 + (_machine.Store.UsedBytes / StoreSliceHasher.SliceBytes);
         return _attestationInterval > TimeSpan.Zero && now - _consistentSince > 2 * slices * _attestationInterval;
     }
 
@@ -145,29 +146,29 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (now - _compactedAt >= _compactionInterval)
         {
             // Restart the interval even if nothing is due now, so that a burst of writes is not compacted as soon as it arrives.
-            _compactedAt = _samples is { ExpiredRevision: 0 } ? _compactedAt : now;
-            target = _samples?.ExpiredRevision ?? 0;
+            _compactedAt = _revisionAges is { ExpiredRevision: 0 } ? _compactedAt : now;
+            target = _revisionAges?.ExpiredRevision ?? 0;
             // Compact in steps of an eighth of the limit, rather than spending a log entry on every revision.
             if (_revisionsMax > 0 && _machine.Signal.Revision - _revisionsMax - compacted >= Math.Max(1, _revisionsMax / 8))
                 target = Math.Max(target, _machine.Signal.Revision - _revisionsMax);
         }
-        target = Math.Max(target, _historySize.RevisionToCompact);
+        target = Math.Max(target, _historySizeMonitor.RevisionToCompact);
         // Until writers have to wait, drop only the older half, so that watches that are slightly behind continue.
         if (dropsHistory && !_machine.Store.CompactionPending)
             target = Math.Max(target, _space.MustShrink ? _machine.Signal.Revision : (compacted + _machine.Signal.Revision + 1) / 2);
-        if (target > compacted && AllowCompaction is not null)
-            target = AllowCompaction(target);
+        if (target > compacted && LimitCompactionRevision is not null)
+            target = LimitCompactionRevision(target);
         return target > compacted ? new CompactCommand(target) : null;
     }
 
     private async Task ProposeAsync(StoreCommand command)
     {
-        BackgroundTrace.Suppress();
-        bool shouldReport = command is not ChangeAlarmCommand { Clears: false } raised || !_machine.Alarms.Contains(raised.Alarm);
+        TraceSuppressor.Suppress();
+        bool shouldReport = command is not ChangeAlarmCommand { ClearsAlarm: false } raised || !_machine.Alarms.Contains(raised.Alarm);
         try
         {
             StoreResult result = await _proposer.ProposeOnceAsync(command).InPlace();
-            if (shouldReport && result.Status == StoreStatus.Applied)
+            if (shouldReport && result.Status == StoreCommandStatus.Applied)
                 Report(command);
         }
         catch (RaftKvException)
@@ -185,10 +186,10 @@ internal sealed class MaintenanceScheduler : IDisposable
     {
         NodeId node = _node.Status.NodeId;
         if (command is ChangeRecordsCommand)
-            _historySize.Policy.IsRecorded = true;
+            _historySizeMonitor.Policy.IsDecisionRecorded = true;
         else if (command is CompactCommand compaction)
             StoreLog.Compacted(_logger, node, compaction.Revision);
-        else if (command is ChangeAlarmCommand { Clears: true } cleared)
+        else if (command is ChangeAlarmCommand { ClearsAlarm: true } cleared)
             StoreLog.AlarmEnded(_logger, node, cleared.Alarm.Kind);
         else if (command is ChangeAlarmCommand raised)
             StoreLog.AlarmRaised(_logger, node, raised.Alarm.Kind);

@@ -13,7 +13,7 @@ internal sealed class StoreMetrics : IDisposable
     private readonly Meter _meter;
 
     public StoreMetrics(
-        KeyValueStateMachine machine, WatchHub watches, Func<long> leasesExpired, Func<BackupStatus?> backups,
+        KeyValueStateMachine machine, WatchHub watches, Func<long> leasesExpired, Func<BackupStatus?> getBackupStatus,
         KeyValueStoreOptions options, NodeId self)
     {
         _meter = new Meter(new MeterOptions(Name)
@@ -30,19 +30,19 @@ internal sealed class StoreMetrics : IDisposable
         _meter.CreateObservableCounter("raftkv.lease.expired", leasesExpired, "{lease}");
         if (options.Backup is not null)
         {
-            _meter.CreateObservableGauge("raftkv.backup.age", () => backups()?.Age.TotalSeconds ?? 0, "s");
-            _meter.CreateObservableGauge("raftkv.backup.failing", () => backups()?.Failure is null ? 0 : 1, "{failure}");
+            _meter.CreateObservableGauge("raftkv.backup.age", () => getBackupStatus()?.Age.TotalSeconds ?? 0, "s");
+            _meter.CreateObservableGauge("raftkv.backup.failing", () => getBackupStatus()?.Failure is null ? 0 : 1, "{failure}");
         }
-        Histogram<double> granted = _meter.CreateHistogram<double>("raftkv.lease.granted", "s");
-        Counter<long> ended = _meter.CreateCounter<long>("raftkv.lease.ended", "{lease}");
+        Histogram<double> grantedTtlHistogram = _meter.CreateHistogram<double>("raftkv.lease.granted", "s");
+        Counter<long> endedLeaseCounter = _meter.CreateCounter<long>("raftkv.lease.ended", "{lease}");
         machine.LeasesChanged += changes =>
         {
             foreach (LeaseChange change in changes)
             {
                 if (change.Record is { } lease)
-                    granted.Record(TimeSpan.FromMilliseconds(lease.TimeToLive).TotalSeconds);
+                    grantedTtlHistogram.Record(TimeSpan.FromMilliseconds(lease.TimeToLive).TotalSeconds);
                 else
-                    ended.Add(1);
+                    endedLeaseCounter.Add(1);
             }
         };
     }

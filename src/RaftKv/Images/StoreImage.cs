@@ -37,21 +37,21 @@ public sealed class StoreImage : IDisposable
     /// <summary>Lists the leases. Each has its time to live, and the remaining time that a leader last recorded.</summary>
     public IReadOnlyList<ImageLease> ListLeases()
     {
-        ClockTime clock = ClockRecord.Read(_view).Reading.Time;
+        ClusterTime clock = ClusterClockRecord.Read(_view).Reading.Time;
         // Report at least 1 ms for an overdue lease, because etcd reads a remaining time of zero as the full time to live.
         return LeaseRecord.ReadAll(_view).ConvertAll(lease => new ImageLease(
             lease.Id,
             TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLive),
-            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingAt(clock.ForLease(lease.Id))))));
+            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingAt(clock.MillisForLease(lease.Id))))));
     }
 
     /// <summary>Lists the active alarms.</summary>
-    public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarms.ReadAll(_view);
+    public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarmTable.ReadAll(_view);
 
     /// <summary>Reads a record. Returns null if the record does not exist.</summary>
     /// <param name="name">The record's name.</param>
     public StoreRecord? GetRecord(string name) =>
-        _view.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecords.Read(name, blob) : null;
+        _view.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecordTable.Decode(name, blob) : null;
 
     /// <summary>Releases the snapshot.</summary>
     public void Dispose()

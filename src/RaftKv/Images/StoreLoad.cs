@@ -84,7 +84,7 @@ public sealed class StoreLoad : IDisposable
     }
 
     /// <summary>Lists the active alarms.</summary>
-    public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarms.ReadAll(_batch);
+    public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarmTable.ReadAll(_batch);
 
     /// <summary>Returns the time to live of an existing lease.</summary>
     public TimeSpan TimeToLive(long id) => TimeSpan.FromMilliseconds(LeaseRecord.Decode(_batch.GetBlob(BlobNames.Lease(id))).TimeToLive);
@@ -97,7 +97,7 @@ public sealed class StoreLoad : IDisposable
 
     /// <summary>Returns a record's value, or an empty value if the record does not exist.</summary>
     public ReadOnlyMemory<byte> GetRecord(string name) =>
-        _batch.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecords.Read(name, blob).Value : default;
+        _batch.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecordTable.Decode(name, blob).Value : default;
 
     /// <summary>Replays an entry that changes nothing.</summary>
     /// <param name="at">The entry's position in the log.</param>
@@ -134,12 +134,13 @@ public sealed class StoreLoad : IDisposable
     public void SetAlarm(LogPosition at, StoreAlarm alarm, bool isOn)
     {
         ArgumentNullException.ThrowIfNull(alarm);
-        Run(at, new WriteBlobsCommand([new BlobChange(BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value), StoredAlarms.Write(alarm), !isOn)]));
+        Run(at, new WriteBlobsCommand(
+            [new BlobChange(BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value), StoredAlarmTable.Encode(alarm), !isOn)]));
     }
 
     /// <summary>Replays an entry that changes a record. Before the first entry, it loads an existing record.</summary>
     public void SetRecord(LogPosition at, string name, ReadOnlySpan<byte> value) =>
-        Run(at, new WriteBlobsCommand([new BlobChange(BlobNames.Record(KeyRange.Bytes(name)), StoredRecords.Write(value, ImportedVersion))]));
+        Run(at, new WriteBlobsCommand([new BlobChange(BlobNames.Record(KeyRange.Bytes(name)), StoredRecordTable.Encode(value, ImportedVersion))]));
 
     /// <summary>Marks the point after which entries might not be committed.</summary>
     /// <param name="at">The position of the last committed entry.</param>
@@ -171,7 +172,7 @@ public sealed class StoreLoad : IDisposable
             _uncommitted.Add(entry);
         else if ((_batchBytes += entry.Payload.Length) > BatchBytesMax)
             Commit(default);
-        return _runner.Run(entry, isAwaited: false).Status is StoreStatus.Applied or StoreStatus.AppliedUnanswered;
+        return _runner.Run(entry, isAwaited: false).Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedUnanswered;
     }
 
     private void Commit(LogPosition position)
@@ -186,6 +187,6 @@ public sealed class StoreLoad : IDisposable
     {
         (_batchBytes, _batchVersions) = (0, 0);
         MvccWriteTransaction batch = _store.BeginWrite();
-        return (batch, new CommandRunner(batch, new SessionTable(), StoredAlarms.ReadAll(batch), static () => { }));
+        return (batch, new CommandRunner(batch, new SessionTable(), StoredAlarmTable.ReadAll(batch), static () => { }));
     }
 }

@@ -7,7 +7,7 @@ namespace RaftKv.InMemory;
 internal sealed class MemoryFile(string name) : IStorageFile
 {
     private readonly Lock _lock = new();
-    private readonly SparseBytes _bytes = new();
+    private readonly SparseByteArray _bytes = new();
     private long _length;
     private long _writtenEnd;
 

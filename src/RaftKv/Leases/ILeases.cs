@@ -12,7 +12,7 @@ namespace RaftKv.Leases;
 public interface ILeases
 {
     /// <summary>The longest time to live: 9 billion seconds, as in etcd.</summary>
-    static readonly TimeSpan TimeToLiveMax = Transactions.RequestRules.TimeToLiveMax;
+    static readonly TimeSpan TimeToLiveMax = Transactions.StoreRequestValidator.TimeToLiveMax;
 
     /// <summary>Creates a lease.</summary>
     /// <param name="timeToLive">

@@ -3,7 +3,9 @@ using RaftKv.Machine;
 
 namespace RaftKv.Leases;
 
-/// <summary>A lease in the leader's memory. Times are milliseconds of the local <see cref="LeaseTime"/>, on the scale that the lease uses.</summary>
+/// <summary>
+/// A lease in the leader's memory. Times are milliseconds of the local <see cref="LocalLeaseClock"/>, on the scale that the lease uses.
+/// </summary>
 /// <remarks>
 /// The log either has a deadline for the lease, or marks the lease as held. A held lease is renewed without log entries, so the next leader gives it
 /// its full time to live. The deadline is logged when the renewals stop.
@@ -15,29 +17,29 @@ internal sealed class LeaseEntry
 
     // A held lease gets a logged deadline after this many tenths of its time to live without a renewal. Holders usually renew after a third, so their
     // renewals need no log entry.
-    private const int UnloggedTenths = 4;
+    private const int UnloggedTimeToLiveTenths = 4;
 
     // The most that a leader crash can extend a held lease. Even with the election, the extension stays below a minute.
     private const long UnloggedMillisMax = 45_000;
 
-    private const long StepMillisMin = 1000;
+    private const long LogIntervalMillisMin = 1000;
     private const long SlackMillisMin = 250;
 
     // The remaining time that was last logged.
-    private long _loggedRemaining;
+    private long _loggedRemainingMillis;
 
     /// <param name="id">The lease.</param>
     /// <param name="record">Its stored state.</param>
     /// <param name="now">The local time.</param>
-    /// <param name="clock">The time on the cluster's clock.</param>
-    public LeaseEntry(long id, in LeaseRecord record, long now, long clock)
+    /// <param name="clusterTime">The time on the cluster's clock.</param>
+    public LeaseEntry(long id, in LeaseRecord record, long now, long clusterTime)
     {
         (Id, GrantIndex, TimeToLive) = (id, record.GrantIndex, record.TimeToLive);
         HasInheritedDeadline = record.Deadline is not null;
-        _loggedRemaining = record.RemainingAt(clock);
-        Deadline = now + _loggedRemaining;
+        _loggedRemainingMillis = record.RemainingAt(clusterTime);
+        Deadline = now + _loggedRemainingMillis;
         // Force the first renewal through the log if the deadline is inherited, because this leader's clock may be behind the next leader's estimate.
-        LoggedDeadline = HasInheritedDeadline || record.Remaining < TimeToLive ? long.MinValue : NoDeadline;
+        LoggedDeadline = HasInheritedDeadline || record.RemainingMillis < TimeToLive ? long.MinValue : NoDeadline;
         NeedsLogging = !HasInheritedDeadline && LoggedDeadline != NoDeadline;
     }
 
@@ -47,7 +49,7 @@ internal sealed class LeaseEntry
 
     public long TimeToLive { get; }
 
-    public bool CountsDowntime => ExpiryLeaseIds.Contains(Id);
+    public bool ExpiresDuringDowntime => TtlLeaseIdRange.Contains(Id);
 
     /// <summary>When the lease expires.</summary>
     public long Deadline { get; private set; }
@@ -70,13 +72,13 @@ internal sealed class LeaseEntry
     /// <summary>
     /// The due time of the lease's current item in the table's priority queue, or null. The lease's other items there are outdated.
     /// </summary>
-    public long? QueuedAt { get; set; }
+    public long? QueuedDueTime { get; set; }
 
     /// <summary>Whether the last two renewals were so close together that the lease should be renewed without log entries.</summary>
     public bool IsRenewedOften { get; private set; }
 
     /// <summary>Added to the logged deadline of a lease of expiring keys, so that the next puts renew it without a log entry.</summary>
-    public long SlackMillis => CountsDowntime ? SlackMillisMin + (TimeToLive / 1000) : 0;
+    public long SlackMillis => ExpiresDuringDowntime ? SlackMillisMin + (TimeToLive / 1000) : 0;
 
     public void Renew(long now)
     {
@@ -85,19 +87,21 @@ internal sealed class LeaseEntry
         (IsInherited, HasInheritedDeadline) = (false, false);
     }
 
-    public void Shorten(long deadline) => Deadline = Math.Min(Deadline, deadline);
+    public void ShortenDeadline(long deadline) => Deadline = Math.Min(Deadline, deadline);
 
     /// <summary>Notes that the remaining time is being logged.</summary>
-    public void MarkLogged(long now) => (NeedsLogging, _loggedRemaining) = (false, Deadline - now);
+    public void MarkLogged(long now) => (NeedsLogging, _loggedRemainingMillis) = (false, Deadline - now);
 
     /// <summary>When the lease must be recorded or expired.</summary>
-    /// <param name="hasClock">Whether the log has a clock. Without one, the log holds a remaining time, which must be rewritten periodically.</param>
-    public long NextActionAt(bool hasClock)
+    /// <param name="hasClusterClock">
+    /// Whether the log has a clock. Without one, the log holds a remaining time, which must be rewritten periodically.
+    /// </param>
+    public long NextActionAt(bool hasClusterClock)
     {
-        if (NeedsLogging || (hasClock && CountsDowntime && LoggedDeadline == NoDeadline))
+        if (NeedsLogging || (hasClusterClock && ExpiresDuringDowntime && LoggedDeadline == NoDeadline))
             return long.MinValue;
         if (LoggedDeadline == NoDeadline)
-            return Deadline - TimeToLive + Math.Min(TimeToLive * UnloggedTenths / 10, hasClock ? UnloggedMillisMax : long.MaxValue);
-        return hasClock ? Deadline : Math.Min(Deadline, Deadline - _loggedRemaining + Math.Max(StepMillisMin, TimeToLive / 8));
+            return Deadline - TimeToLive + Math.Min(TimeToLive * UnloggedTimeToLiveTenths / 10, hasClusterClock ? UnloggedMillisMax : long.MaxValue);
+        return hasClusterClock ? Deadline : Math.Min(Deadline, Deadline - _loggedRemainingMillis + Math.Max(LogIntervalMillisMin, TimeToLive / 8));
     }
 }

@@ -4,7 +4,7 @@ using RaftKv.Machine;
 namespace RaftKv.Leases;
 
 /// <summary>A leader's leases, indexed by ID and by the time of their next action: writing the deadline to the log, or expiring.</summary>
-/// <remarks>It is not thread-safe. The keeper's lock guards it.</remarks>
+/// <remarks>It is not thread-safe. The lease manager's lock guards it.</remarks>
 internal sealed class LeaseTable
 {
     private const int OutdatedItemsMin = 1024;
@@ -22,14 +22,14 @@ internal sealed class LeaseTable
     public IEnumerable<LeaseEntry> Entries => _leases.Values;
 
     /// <summary>Whether the format with the cluster's clock is active.</summary>
-    public bool HasClock { get; private set; }
+    public bool HasClusterClock { get; private set; }
 
     public LeaseEntry? Find(long id) => _leases.GetValueOrDefault(id);
 
     /// <summary>Switches to the cluster's clock, which needs a deadline in place of each remaining time in the log.</summary>
-    public void UseClock()
+    public void EnableClusterClock()
     {
-        HasClock = true;
+        HasClusterClock = true;
         foreach (LeaseEntry entry in Entries)
         {
             entry.NeedsLogging |= entry.LoggedDeadline != LeaseEntry.NoDeadline;
@@ -38,7 +38,7 @@ internal sealed class LeaseTable
     }
 
     /// <summary>Applies a change from the state machine. A change that the table already has is ignored.</summary>
-    public void Apply(in LeaseChange change, ClockTime now, ClockTime clock, bool isInherited)
+    public void Apply(in LeaseChange change, ClusterTime now, ClusterTime clock, bool isInherited)
     {
         LeaseEntry? existing = Find(change.Id);
         if (change.Record is { } record && existing?.GrantIndex == record.GrantIndex)
@@ -46,12 +46,12 @@ internal sealed class LeaseTable
         if (existing is not null)
         {
             SetLoggedDeadline(existing, LeaseEntry.NoDeadline);
-            existing.QueuedAt = null;
+            existing.QueuedDueTime = null;
             _leases.Remove(change.Id);
         }
         if (change.Record is { } granted)
         {
-            LeaseEntry entry = new(change.Id, granted, now.ForLease(change.Id), clock.ForLease(change.Id)) { IsInherited = isInherited };
+            LeaseEntry entry = new(change.Id, granted, now.MillisForLease(change.Id), clock.MillisForLease(change.Id)) { IsInherited = isInherited };
             _leases.Add(change.Id, entry);
             LoggedDeadlineCount += entry.LoggedDeadline == LeaseEntry.NoDeadline ? 0 : 1;
             Schedule(entry);
@@ -67,27 +67,27 @@ internal sealed class LeaseTable
     /// <summary>Queues a lease for the time at which it is due, unless it is already queued for an earlier time.</summary>
     public void Schedule(LeaseEntry entry, long notBefore = long.MinValue)
     {
-        long dueAt = Math.Max(notBefore, entry.NextActionAt(HasClock));
-        if (entry.QueuedAt <= dueAt)
+        long dueAt = Math.Max(notBefore, entry.NextActionAt(HasClusterClock));
+        if (entry.QueuedDueTime <= dueAt)
             return;
-        entry.QueuedAt = dueAt;
-        PriorityQueue<LeaseEntry, long> queue = entry.CountsDowntime ? _byTotalTime : _byRunningTime;
+        entry.QueuedDueTime = dueAt;
+        PriorityQueue<LeaseEntry, long> queue = entry.ExpiresDuringDowntime ? _byTotalTime : _byRunningTime;
         queue.Enqueue(entry, dueAt);
         if (queue.Count > (2 * Count) + OutdatedItemsMin)
             DropOutdated(queue);
     }
 
-    public bool IsDue(ClockTime now) => IsDue(_byRunningTime, now.Running) || HasExpiringKeysDue(now.Total);
+    public bool IsDue(ClusterTime now) => IsDue(_byRunningTime, now.UptimeMillis) || HasExpiringKeysDue(now.TotalMillis);
 
-    public bool HasExpiringKeysDue(long total) => IsDue(_byTotalTime, total);
+    public bool HasExpiringKeysDue(long totalTime) => IsDue(_byTotalTime, totalTime);
 
     /// <summary>Removes the next lease that is due from its queue. Returns null if none is due.</summary>
-    public LeaseEntry? TakeDue(ClockTime now)
+    public LeaseEntry? TakeDue(ClusterTime now)
     {
-        LeaseEntry? entry = IsDue(_byRunningTime, now.Running) ? _byRunningTime.Dequeue()
-            : HasExpiringKeysDue(now.Total) ? _byTotalTime.Dequeue()
+        LeaseEntry? entry = IsDue(_byRunningTime, now.UptimeMillis) ? _byRunningTime.Dequeue()
+            : HasExpiringKeysDue(now.TotalMillis) ? _byTotalTime.Dequeue()
             : null;
-        entry?.QueuedAt = null;
+        entry?.QueuedDueTime = null;
         return entry;
     }
 
@@ -95,7 +95,7 @@ internal sealed class LeaseTable
     {
         while (queue.TryPeek(out LeaseEntry? entry, out long dueAt) && dueAt <= now)
         {
-            if (entry.QueuedAt == dueAt)
+            if (entry.QueuedDueTime == dueAt)
                 return true;
             queue.Dequeue();
         }
@@ -104,7 +104,7 @@ internal sealed class LeaseTable
 
     private static void DropOutdated(PriorityQueue<LeaseEntry, long> queue)
     {
-        (LeaseEntry, long)[] current = [.. queue.UnorderedItems.Where(static item => item.Element.QueuedAt == item.Priority).Distinct()];
+        (LeaseEntry, long)[] current = [.. queue.UnorderedItems.Where(static item => item.Element.QueuedDueTime == item.Priority).Distinct()];
         queue.Clear();
         queue.EnqueueRange(current);
     }

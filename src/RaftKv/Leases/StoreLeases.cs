@@ -10,56 +10,56 @@ namespace RaftKv.Leases;
 /// <summary>The cluster's leases, as one member serves them.</summary>
 internal sealed class StoreLeases : ILeases, IDisposable
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(LeaseTime.TickMillis);
-    private static readonly TimeSpan CatchUpTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(LocalLeaseClock.TickMillis);
+    private static readonly TimeSpan ExpiryWaitTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly DeferredNode _node;
+    private readonly LazyRaftNode _node;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
-    private readonly LeaseKeeper _keeper;
-    private readonly LeaseRouter _router;
+    private readonly LeaseManager _manager;
+    private readonly LeaseRequestRouter _router;
     private readonly ITimer _tickTimer;
 
     // Runs on the application's clock, if leases use that clock.
     private readonly ITimer? _customClockTimer;
     private volatile bool _isClosed;
 
-    public StoreLeases(DeferredNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseTime)
+    public StoreLeases(LazyRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseTime)
     {
         (_node, _reader, _proposer) = (node, reader, proposer);
-        _keeper = new LeaseKeeper(node, machine, reader, proposer, customLeaseTime);
-        _router = new LeaseRouter(node, _keeper, node.CallTimeout.Length, machine.WaiterOptions);
-        Gate = new ExpiryGate(node, reader, _router);
-        machine.LeasesChanged += _keeper.OnLeasesChanged;
-        machine.KeysDetached += _keeper.OnKeysDetached;
-        _tickTimer = node.Time.CreateTimer(static self => ((StoreLeases)self!).Tick(), this, Interval, Interval);
+        _manager = new LeaseManager(node, machine, reader, proposer, customLeaseTime);
+        _router = new LeaseRequestRouter(node, _manager, node.CallTimeout.Duration, machine.WaiterOptions);
+        SweepGate = new ExpiredKeySweepGate(node, reader, _router);
+        machine.LeasesChanged += _manager.OnLeasesChanged;
+        machine.KeysDetached += _manager.OnKeysDetached;
+        _tickTimer = node.Time.CreateTimer(static self => ((StoreLeases)self!).Tick(), this, TickInterval, TickInterval);
         _customClockTimer = customLeaseTime?.CreateTimer(
-            static self => ((StoreLeases)self!).CatchUp(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        _customClockTimer?.Change(Interval, Timeout.InfiniteTimeSpan);
+            static self => ((StoreLeases)self!).OnCustomClockTick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _customClockTimer?.Change(TickInterval, Timeout.InfiniteTimeSpan);
     }
 
-    /// <inheritdoc cref="LeaseKeeper.ExpiredCount"/>
-    public long ExpiredCount => _keeper.ExpiredCount;
+    /// <inheritdoc cref="LeaseManager.ExpiredCount"/>
+    public long ExpiredCount => _manager.ExpiredCount;
 
-    public ExpiryGate Gate { get; }
+    public ExpiredKeySweepGate SweepGate { get; }
 
     /// <summary>Handles a datagram from another member.</summary>
     public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
     {
-        if (ClockMessage.Read(datagram) is { } message)
-            _keeper.Receive(from, message);
+        if (LeaseClockMessage.Read(datagram) is { } message)
+            _manager.Receive(from, message);
         else
             _router.Receive(from, datagram);
     }
 
     /// <summary>Starts to follow the cluster's clock as soon as the member is open, instead of at the next pass.</summary>
-    public void Start() => _keeper.OnLeasesChanged([]);
+    public void Start() => _manager.OnLeasesChanged([]);
 
     /// <summary>Saves the times that only this member knows, before it stops. If that takes too long, leases last longer, as after a crash.</summary>
-    public async Task SaveTimesAsync(TimeSpan timeout)
+    public async Task SaveDeadlinesAsync(TimeSpan timeout)
     {
-        Task saved = _keeper.StopAsync();
+        Task saved = _manager.StopAsync();
         if (!saved.IsCompleted && timeout > TimeSpan.Zero)
             await Task.WhenAny(saved.WaitAsync(timeout < StopTimeout ? timeout : StopTimeout, _node.Time)).InPlace();
     }
@@ -69,9 +69,9 @@ internal sealed class StoreLeases : ILeases, IDisposable
         long millis = MillisecondsOf(timeToLive);
         while (true)
         {
-            long lease = id == 0 ? ExpiryLeaseIds.MapOutsideRange(_node.DrawNumber()) : id;
+            long lease = id == 0 ? TtlLeaseIdRange.MapOutsideRange(_node.DrawNumber()) : id;
             StoreResult result = await _proposer.ProposeAsync(new GrantLeaseCommand(lease, millis), cancellationToken).InPlace();
-            if (id == 0 && result.Status == StoreStatus.LeaseTaken)
+            if (id == 0 && result.Status == StoreCommandStatus.LeaseTaken)
                 continue;
             StoreProposer.EnsureApplied(result);
             if (_customClockTimer is not null)
@@ -82,9 +82,9 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
-        StoreCallDeadline deadline = _node.CallTimeout.Begin();
+        StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
         await _proposer.RequireFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
-        LeaderLeaseResponse response = await deadline.Limit(
+        LeaderLeaseResponse response = await deadline.WithDeadline(
             _router.RequestAsync(id, isKeepAlive: true, cancellationToken), WriteOutcome.Unknown).InPlace();
         if (response.Outcome == LeaseOutcome.NotFound)
             throw StoreProposer.LeaseNotFound(id);
@@ -96,16 +96,16 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
-        StoreCallDeadline deadline = _node.CallTimeout.Begin();
+        StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
         await _proposer.RequireFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
-        LeaderLeaseResponse response = await deadline.Limit(
+        LeaderLeaseResponse response = await deadline.WithDeadline(
             _router.RequestAsync(id, isKeepAlive: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
         if (response.Outcome == LeaseOutcome.NotFound)
             return null;
         IReadOnlyList<ReadOnlyMemory<byte>> keys = [];
         if (withKeys)
         {
-            await deadline.Limit(_reader.BarrierAsync(cancellationToken)).InPlace();
+            await deadline.WithDeadline(_reader.BarrierAsync(cancellationToken)).InPlace();
             keys = _reader.Read(snapshot => snapshot.KeysOfLease(id));
         }
         return new LeaseStatus
@@ -136,22 +136,22 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     private void Tick()
     {
-        _keeper.Tick();
+        _manager.Tick();
         _router.Tick();
-        Gate.Tick();
+        SweepGate.Tick();
     }
 
     // Waits for the expiries, so that they are visible when a test's call to advance the clock returns. The timer is set again each time, because a
     // fake clock would fire a periodic timer for every interval that it skips.
-    private void CatchUp()
+    private void OnCustomClockTick()
     {
-        _keeper.Tick();
+        _manager.Tick();
         // A simulation has one thread, so its log cannot advance during this wait.
         if (Scheduler.Of(_node.Time) is ThreadScheduler)
-            SpinWait.SpinUntil(() => !_keeper.IsLogging || _isClosed, CatchUpTimeout);
+            SpinWait.SpinUntil(() => !_manager.IsProposalInFlight || _isClosed, ExpiryWaitTimeout);
         try
         {
-            _customClockTimer!.Change(Interval, Timeout.InfiniteTimeSpan);
+            _customClockTimer!.Change(TickInterval, Timeout.InfiniteTimeSpan);
         }
         catch (ObjectDisposedException) when (_isClosed)
         {

@@ -13,5 +13,5 @@ internal sealed record ApplySettings
     public long ResponseBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>Records changes of leases and records for backups. Null if backups are off.</summary>
-    public TableJournal? Journal { get; init; }
+    public MetadataChangeJournal? Journal { get; init; }
 }

@@ -11,13 +11,13 @@ namespace RaftKv.Machine;
 internal sealed class CommandRunner
 {
     // A release names the keys that its steps wrote, so its size is a measure of the history that they have left. The factor is generous.
-    private const long HistoryPerReleasedByte = 8;
+    private const long ReserveCreditPerReleaseByte = 8;
 
     private readonly MvccWriteTransaction _transaction;
     private readonly SessionTable _sessions;
     private readonly OperationRunner _operations;
-    private readonly StoredRecords _records;
-    private readonly TableJournal? _journal;
+    private readonly StoredRecordTable _records;
+    private readonly MetadataChangeJournal? _journal;
 
     // The rules that were last passed to the transaction.
     private TransientValues[] _appliedDropRules = [];
@@ -34,22 +34,22 @@ internal sealed class CommandRunner
         IReadOnlyList<StoreAlarm> alarms,
         Action throwIfAborted,
         long responseBytesMax = long.MaxValue,
-        TableJournal? journal = null)
+        MetadataChangeJournal? journal = null)
     {
-        Alarms = new StoredAlarms(transaction, alarms);
+        Alarms = new StoredAlarmTable(transaction, alarms);
         (_transaction, _sessions, _journal) = (transaction, sessions, journal);
-        Leases = new StoredLeases(transaction, throwIfAborted);
-        _records = new StoredRecords(transaction);
+        Leases = new StoredLeaseTable(transaction, throwIfAborted);
+        _records = new StoredRecordTable(transaction);
         StoreBatch batch = new(transaction, Leases, throwIfAborted) { Journal = journal };
         _operations = new OperationRunner(batch, batch) { ResponseBytesLeft = responseBytesMax };
     }
 
-    public StoredLeases Leases { get; }
+    public StoredLeaseTable Leases { get; }
 
-    public StoredAlarms Alarms { get; }
+    public StoredAlarmTable Alarms { get; }
 
     /// <summary>The current rules for dropping old values. Null if they must be read from the store.</summary>
-    public TransientValues[]? DropRules { get; set; }
+    public TransientValues[]? OldValueDropRules { get; set; }
 
     /// <summary>Whether a command of the batch may have changed a record.</summary>
     public bool TouchesRecords { get; private set; }
@@ -60,8 +60,8 @@ internal sealed class CommandRunner
     /// <summary>The state of the erasure, if a command of the batch has changed it.</summary>
     public ErasureRecord? Erasure { get; private set; }
 
-    /// <summary>The new <see cref="KeyValueStateMachine.ErasureCalledAt"/>, if a command of the batch has changed it.</summary>
-    public long? ErasureCalledAt { get; private set; }
+    /// <summary>The new <see cref="KeyValueStateMachine.UserErasureRequestRevision"/>, if a command of the batch has changed it.</summary>
+    public long? UserErasureRequestRevision { get; private set; }
 
     /// <summary>Whether the batch has any step of an erasure.</summary>
     public bool HasErasureStep { get; private set; }
@@ -73,29 +73,31 @@ internal sealed class CommandRunner
     {
         _transaction.BeginCommand();
         _journal?.BeginCommand(entry.Position.Index.Value);
-        if (entry.Format >= MachineFormat.Fourth && (DropRules ??= TransientRecords.Read(_transaction)) != _appliedDropRules)
-            _transaction.DropOldValues(_appliedDropRules = DropRules);
-        if (TryPut(entry, out StoreResult put))
-            return put;
+        if (entry.Format >= MachineFormat.Fourth && (OldValueDropRules ??= TransientValueRuleRecords.Read(_transaction)) != _appliedDropRules)
+            _transaction.DropOldValues(_appliedDropRules = OldValueDropRules);
+        if (TryApplyPlainPut(entry, out StoreResult putResult))
+            return putResult;
         if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out SessionStamp stamp) != OperationStatus.Done)
-            return _operations.Refuse(StoreStatus.Malformed, 0);
-        if (command is ChangeRecordsCommand or WriteBlobsCommand or LoadCommand)
-            (TouchesRecords, DropRules) = (true, null);
-        if (command is WriteBlobsCommand or LoadCommand)
+            return _operations.Refuse(StoreCommandStatus.Malformed, 0);
+        if (command is ChangeRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
+            (TouchesRecords, OldValueDropRules) = (true, null);
+        if (command is WriteBlobsCommand or LoadBackupCommand)
             _journal?.MarkGap();
         long revision = _transaction.Revision;
-        Leases.Command = (entry.Position.Index.Value, entry.Format);
-        int leaseChanges = Leases.Changes.Count;
-        StoreResult result = stamp.Session == 0 ? Run(command!, entry, isAwaited, hasSession: false) : RunOnce(command!, stamp, entry, isAwaited);
-        if (command!.Reserve == ReserveUse.Release && _transaction.Revision > revision)
-            ReserveCreditBytes += HistoryPerReleasedByte * entry.Payload.Length;
-        for (; _journal is not null && leaseChanges < Leases.Changes.Count; leaseChanges++)
-            _journal.AddLeaseChange(Leases.Changes[leaseChanges], _transaction.Revision);
+        Leases.CurrentCommand = (entry.Position.Index.Value, entry.Format);
+        int leaseChangeIndex = Leases.Changes.Count;
+        StoreResult result = stamp.Session == 0
+            ? Run(command!, entry, isAwaited, hasSession: false)
+            : RunDeduplicated(command!, stamp, entry, isAwaited);
+        if (command!.ReserveUse == SpaceReserveUse.FreesSpace && _transaction.Revision > revision)
+            ReserveCreditBytes += ReserveCreditPerReleaseByte * entry.Payload.Length;
+        for (; _journal is not null && leaseChangeIndex < Leases.Changes.Count; leaseChangeIndex++)
+            _journal.AddLeaseChange(Leases.Changes[leaseChangeIndex], _transaction.Revision);
         return result;
     }
 
     // A fast path for plain puts, which allocates no command or result. Returns false, without any change, if the general path is needed.
-    private bool TryPut(in Command entry, out StoreResult result)
+    private bool TryApplyPlainPut(in Command entry, out StoreResult result)
     {
         result = default;
         if (Alarms.Current.Count > 0 || !CommandCodec.TryReadPut(
@@ -108,65 +110,66 @@ internal sealed class CommandRunner
         if (stamp.Session != 0 && (session is null || stamp.Sequence <= session[stamp.Slot].Sequence))
             return false;
         long revision = _transaction.Put(key.Span, value.Span);
-        _journal?.AddPut(key.Span, value.Span, revision);
+        _journal?.AddPutIfEmpty(key.Span, value.Span, revision);
         result = _operations.Put();
         if (session is not null)
             _sessions.Set(session, stamp.Slot, SessionSlot.Of(stamp.Sequence, result), entry.Position.Index.Value, _transaction);
         return true;
     }
 
-    private StoreResult RunOnce(StoreCommand command, in SessionStamp stamp, in Command entry, bool isAwaited)
+    private StoreResult RunDeduplicated(StoreCommand command, in SessionStamp stamp, in Command entry, bool isAwaited)
     {
         Session? session = _sessions.Find(stamp.Session);
-        if (session is null && !stamp.IsNew)
-            return _operations.Refuse(StoreStatus.SessionForgotten, 0);
+        if (session is null && !stamp.CreatesSession)
+            return _operations.Refuse(StoreCommandStatus.SessionForgotten, 0);
         session ??= _sessions.Create(stamp.Session, _transaction);
-        SessionSlot last = session[stamp.Slot];
-        if (stamp.Sequence < last.Sequence)
-            return _operations.Refuse(StoreStatus.GivenUp, 0);
-        if (stamp.Sequence == last.Sequence)
-            return last.ToResult(_transaction.CompactedRevision);
+        SessionSlot lastWrite = session[stamp.Slot];
+        if (stamp.Sequence < lastWrite.Sequence)
+            return _operations.Refuse(StoreCommandStatus.GivenUp, 0);
+        if (stamp.Sequence == lastWrite.Sequence)
+            return lastWrite.ToResult(_transaction.CompactedRevision);
         long revisionBefore = _transaction.Revision;
         StoreResult result = Run(command, entry, isAwaited, hasSession: true);
-        bool keepsEffect = entry.Format >= MachineFormat.Fifth && command is OperationCommand;
-        SessionSlot slot = SessionSlot.Of(stamp.Sequence, result, keepsEffect ? _operations.EffectSince(revisionBefore) : WriteEffect.Unknown);
+        bool storesWriteEffect = entry.Format >= MachineFormat.Fifth && command is OperationCommand;
+        SessionSlot slot = SessionSlot.Of(stamp.Sequence, result, storesWriteEffect ? _operations.EffectSince(revisionBefore) : WriteEffect.Unknown);
         _sessions.Set(session, stamp.Slot, slot, entry.Position.Index.Value, _transaction);
         return result;
     }
 
     private StoreResult Run(StoreCommand command, in Command entry, bool isAwaited, bool hasSession) => command switch
     {
-        _ when StoredAlarms.FindBlockingAlarm(command, Alarms.Current) is { } kind => _operations.Refuse(StoreStatus.Alarmed, (long)kind),
+        _ when StoredAlarmTable.FindBlockingAlarm(command, Alarms.Current) is { } kind => _operations.Refuse(StoreCommandStatus.Alarmed, (long)kind),
         CompactCommand compact => _transaction.Compact(compact.Revision) switch
         {
-            RevisionStatus.Compacted => _operations.Refuse(StoreStatus.Compacted, compact.Revision),
-            RevisionStatus.Future => _operations.Refuse(StoreStatus.FutureRevision, compact.Revision),
+            RevisionStatus.Compacted => _operations.Refuse(StoreCommandStatus.Compacted, compact.Revision),
+            RevisionStatus.Future => _operations.Refuse(StoreCommandStatus.FutureRevision, compact.Revision),
             _ => _operations.Success(null),
         },
-        OperationCommand run
-            when entry.Payload.Length <= MvccStore.KeyBytesMax || KeyLengths.AllWithin(run.Operation, MvccStore.KeyBytesMax) =>
-            _operations.Run(run.Operation, entry.Format, isAwaited, hasSession),
+        OperationCommand operationCommand
+            when entry.Payload.Length <= MvccStore.KeyBytesMax || KeyLengthValidator.AllWithin(operationCommand.Operation, MvccStore.KeyBytesMax) =>
+            _operations.Run(operationCommand.Operation, entry.Format, isAwaited, hasSession),
         GrantLeaseCommand grant => Leases.TryGrant(grant.Lease, grant.TimeToLive, entry.Position.Index.Value)
             ? _operations.Success(null)
-            : _operations.Refuse(StoreStatus.LeaseTaken, grant.Lease),
+            : _operations.Refuse(StoreCommandStatus.LeaseTaken, grant.Lease),
         RevokeLeaseCommand revoke => Leases.TryRevoke(revoke.Lease)
             ? _operations.Success(null)
-            : _operations.Refuse(StoreStatus.LeaseNotFound, revoke.Lease),
-        ReadLeasesCommand read => Apply(read, entry),
+            : _operations.Refuse(StoreCommandStatus.LeaseNotFound, revoke.Lease),
+        RecordLeaseTimesCommand read => Apply(read, entry),
         ChangeRecordsCommand change => Apply(change, entry.Position.Index.Value),
         ChangeAlarmCommand change => Apply(change),
         WriteBlobsCommand write => Apply(write),
         EraseCommand erase => Apply(erase),
-        LoadCommand load => BackupLoader.Apply(_transaction, Leases, load, entry.Position.Index.Value) is not StoreStatus.Applied and var refusal
+        LoadBackupCommand load =>
+            BackupLoader.Apply(_transaction, Leases, load, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var refusal
             ? _operations.Refuse(refusal, 0)
             : _operations.Success(null),
-        _ => _operations.Refuse(StoreStatus.Malformed, 0),
+        _ => _operations.Refuse(StoreCommandStatus.Malformed, 0),
     };
 
     private StoreResult Apply(ChangeRecordsCommand change, long index)
     {
         if (!_records.TryChange(change.Changes, index))
-            return _operations.Refuse(StoreStatus.RecordChanged, 0);
+            return _operations.Refuse(StoreCommandStatus.RecordChanged, 0);
         _journal?.AddRecordChanges(change.Changes, _transaction.Revision);
         return _operations.Success(null, number: index);
     }
@@ -187,24 +190,25 @@ internal sealed class CommandRunner
     private StoreResult Apply(EraseCommand erase)
     {
         if (erase.Revision > _transaction.Revision)
-            return _operations.Refuse(StoreStatus.FutureRevision, erase.Revision);
+            return _operations.Refuse(StoreCommandStatus.FutureRevision, erase.Revision);
         HasErasureStep = true;
-        ErasureRecord last = ErasureRecord.Read(_transaction);
+        ErasureRecord lastErasure = ErasureRecord.Read(_transaction);
         if (erase.Step == ErasureStep.Request)
         {
             _transaction.SkipRevisions(1);
-            ErasureCalledAt = erase.Member == 0 ? _transaction.Revision : ErasureCalledAt;
-            (Erasure = last with { RequestedRevision = _transaction.Revision }).Write(_transaction);
+            UserErasureRequestRevision = erase.Member == 0 ? _transaction.Revision : UserErasureRequestRevision;
+            (Erasure = lastErasure with { RequestedRevision = _transaction.Revision }).Write(_transaction);
         }
-        else if (erase.Step == ErasureStep.Erase && erase.Revision > last.Revision)
+        else if (erase.Step == ErasureStep.Erase && erase.Revision > lastErasure.Revision)
         {
             // The history may be compacted further already, which is as good.
             _ = _transaction.Compact(erase.Revision);
-            _sessions.DropPairs();
+            _sessions.DropKeyValueResponses();
             ErasureReport.DeleteAll(_transaction);
-            (Erasure = last with { Revision = erase.Revision, Objects = Encoding.UTF8.GetString(erase.Text.Span) }).Write(_transaction);
+            (Erasure = lastErasure with { Revision = erase.Revision, UnerasedObjectNames = Encoding.UTF8.GetString(erase.Text.Span) })
+                .Write(_transaction);
         }
-        else if (erase.Step != ErasureStep.Erase && erase.Revision == last.Revision)
+        else if (erase.Step != ErasureStep.Erase && erase.Revision == lastErasure.Revision)
         {
             ErasureReport.Write(_transaction, erase);
         }
@@ -217,11 +221,11 @@ internal sealed class CommandRunner
         return _operations.Success(null);
     }
 
-    private StoreResult Apply(ReadLeasesCommand read, in Command entry)
+    private StoreResult Apply(RecordLeaseTimesCommand command, in Command entry)
     {
-        if (read.Term != entry.Position.Term.Value)
-            return _operations.Refuse(StoreStatus.OtherTerm, read.Term);
-        Leases.ApplyReadings(read, entry.Position.Index.Value, _journal);
+        if (command.Term != entry.Position.Term.Value)
+            return _operations.Refuse(StoreCommandStatus.OtherTerm, command.Term);
+        Leases.ApplyReadings(command, entry.Position.Index.Value, _journal);
         return _operations.Success(null);
     }
 }

@@ -23,11 +23,11 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
 
     public void Write(ReadOnlySpan<Command> commands)
     {
-        _writer.Reuse();
+        _writer.Reset();
         Encode(commands);
         int length = checked((int)_writer.Length);
-        Span<byte> frame = Scratch.Reserve(ref _frame, HeaderBytes + length).AsSpan(0, HeaderBytes + length);
-        _writer.Begin(_frame, HeaderBytes);
+        Span<byte> frame = ScratchBuffer.Reserve(ref _frame, HeaderBytes + length).AsSpan(0, HeaderBytes + length);
+        _writer.BeginWritePass(_frame, HeaderBytes);
         Encode(commands);
         BinaryPrimitives.WriteInt32LittleEndian(frame, length);
         BinaryPrimitives.WriteUInt32LittleEndian(frame[sizeof(int)..], Crc32C.Compute((uint)_writeOffset + 1, frame[HeaderBytes..]));
@@ -51,8 +51,8 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
                 throw new StorageCorruptException(file.Name, _readOffset, "the recorded commands are damaged");
             for (FieldReader reader = new(body); reader.Remaining > 0;)
             {
-                LogPosition position = new(new Term(reader.Varint(long.MaxValue)), new LogIndex(reader.Varint(long.MaxValue)));
-                commands.Add(new Command(position, reader.Bytes(), (int)reader.Varint(int.MaxValue)));
+                LogPosition position = new(new Term(reader.ReadVarint(long.MaxValue)), new LogIndex(reader.ReadVarint(long.MaxValue)));
+                commands.Add(new Command(position, reader.ReadBytes(), (int)reader.ReadVarint(int.MaxValue)));
             }
             _readOffset += HeaderBytes + body.Length;
         }
@@ -65,10 +65,10 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
     {
         foreach (Command command in commands)
         {
-            _writer.Varint(command.Position.Term.Value);
-            _writer.Varint(command.Position.Index.Value);
-            _writer.Bytes(command.Payload.Span);
-            _writer.Varint(command.Format);
+            _writer.WriteVarint(command.Position.Term.Value);
+            _writer.WriteVarint(command.Position.Index.Value);
+            _writer.WriteBytes(command.Payload.Span);
+            _writer.WriteVarint(command.Format);
         }
     }
 }

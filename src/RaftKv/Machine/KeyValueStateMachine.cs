@@ -19,7 +19,7 @@ namespace RaftKv;
 /// returns an error; it never stops the member.
 /// </remarks>
 public sealed class KeyValueStateMachine
-    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IStoreMachine, IDisposable
+    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IStoreStateMachine, IDisposable
 {
     private readonly MvccOptions _options;
     private IStorageDirectory? _directory;
@@ -27,26 +27,26 @@ public sealed class KeyValueStateMachine
     // Held while a snapshot replaces the store, and by operations that use the store without entering the reader gate.
     private readonly Lock _replaceLock = new();
 
-    // Held while the store is written, so that an erasure can replace its file between two batches. Taken after _replacing.
+    // Held while the store is written, so that an erasure can replace its file between two batches. Taken after _replaceLock.
     private readonly Lock _writeLock = new();
     private volatile MvccStore? _store;
     private bool _isClosed;
     private volatile bool _isCheckpointing;
 
-    // These cache the state of the store in _sessionsOf. They are used only while commands are applied.
+    // These cache the state of the store in _cachedStore. They are used only while commands are applied.
     private SessionTable _sessions = new();
     private MvccStore? _cachedStore;
     private TransientValues[]? _dropRules;
     private volatile IReadOnlyList<StoreAlarm> _alarms = [];
-    private volatile ClockRecord _clock = ClockRecord.None;
+    private volatile ClusterClockRecord _clock = ClusterClockRecord.None;
     private volatile ErasureRecord _erasure = ErasureRecord.None;
-    private readonly ResponseAllocator _responseMemory = new();
+    private readonly ResponseAllocator _responseAllocator = new();
     private long _recordGeneration;
-    private long _erasureCalledAt;
+    private long _userErasureRequestRevision;
     private long _reserveCreditBytes;
 
     // The size of the commands that were applied since the last checkpoint.
-    private long _commandBytes;
+    private long _commandBytesSinceCheckpoint;
 
     /// <summary>Opens the state machine in a directory, and creates an empty store if there is none.</summary>
     /// <param name="directory">The store's directory. Disposing the state machine closes it.</param>
@@ -89,16 +89,16 @@ public sealed class KeyValueStateMachine
     internal bool IsOpen => _store is not null;
 
     /// <inheritdoc/>
-    public LogPosition Applied => Position(Store.Applied);
+    public LogPosition Applied => ToLogPosition(Store.Applied);
 
     /// <inheritdoc/>
-    public LogPosition Durable => Position(Store.Durable);
+    public LogPosition Durable => ToLogPosition(Store.Durable);
 
     /// <inheritdoc/>
     /// <remarks>
     /// It is also true after many commands that changed little, such as failed transactions, because the log keeps them until a checkpoint.
     /// </remarks>
-    public bool CheckpointDue => Store.CheckpointDue || Volatile.Read(ref _commandBytes) / 2 >= _options.CheckpointBytes;
+    public bool CheckpointDue => Store.CheckpointDue || Volatile.Read(ref _commandBytesSinceCheckpoint) / 2 >= _options.CheckpointBytes;
 
     /// <inheritdoc/>
     public bool CheckpointsBesideApply => true;
@@ -111,7 +111,7 @@ public sealed class KeyValueStateMachine
     public bool KeepsCommands => false;
 
     /// <summary>Whether the store is so small that reading a key seldom waits for the disk.</summary>
-    internal bool FitsCache => Store.UsedBytes <= _options.CacheBytes;
+    internal bool FitsInCache => Store.UsedBytes <= _options.CacheBytes;
 
     /// <summary>Counts the store's readers, so that the store is replaced or closed only between reads.</summary>
     internal ReaderGate Readers { get; } = new();
@@ -120,7 +120,7 @@ public sealed class KeyValueStateMachine
 
     long IRevisionedMachine.Revision => Signal.Revision;
 
-    StorageCorruptException? IStoreMachine.Damage => _store?.Damage;
+    StorageCorruptException? IStoreStateMachine.Damage => _store?.Damage;
 
     /// <summary>
     /// The settings of the store. They are no constructor argument, because <see cref="KeyValueStore.Over"/> creates a store on a state machine that
@@ -132,7 +132,7 @@ public sealed class KeyValueStateMachine
     /// Versions removed or pages moved in one round, by default well under a millisecond of work. Simulations lower it, so that checkpoints, dumps
     /// and crashes interrupt the short compactions of their small stores.
     /// </summary>
-    internal int CleanupSteps { get; init; } = 64;
+    internal int CleanupStepsPerRound { get; init; } = 64;
 
     /// <summary>How many sessions are kept. Simulations lower it, on all members, so that short runs evict some.</summary>
     internal int SessionsMax { get; init; } = SessionTable.SessionsMax;
@@ -140,11 +140,13 @@ public sealed class KeyValueStateMachine
     /// <summary>Increases after a change of records becomes readable, and before the change is acknowledged.</summary>
     internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
 
-    /// <summary>By how much the applied commands have extended the reserve (<see cref="ReserveUse.Release"/>). The total is not stored.</summary>
+    /// <summary>
+    /// By how much the applied commands have extended the reserve (<see cref="SpaceReserveUse.FreesSpace"/>). The total is not stored.
+    /// </summary>
     internal long ReserveCreditBytes => Volatile.Read(ref _reserveCreditBytes);
 
     /// <summary>The last applied reading of the cluster's clock.</summary>
-    internal ClockRecord Clock => _clock;
+    internal ClusterClockRecord Clock => _clock;
 
     /// <summary>The last applied state of the erasure.</summary>
     internal ErasureRecord Erasure => _erasure;
@@ -152,7 +154,7 @@ public sealed class KeyValueStateMachine
     /// <summary>
     /// The revision of the last request for an erasure that came from a caller. It is not stored, so after a start it is that of any last request.
     /// </summary>
-    internal long ErasureCalledAt => Volatile.Read(ref _erasureCalledAt);
+    internal long UserErasureRequestRevision => Volatile.Read(ref _userErasureRequestRevision);
 
     /// <summary>Notified after each step of an erasure, and after each change of records, such as the state of the backups.</summary>
     internal ProgressSignal ErasureProgress { get; } = new();
@@ -161,7 +163,7 @@ public sealed class KeyValueStateMachine
     internal StoreRewriter? Rewriter { get; private set; }
 
     /// <summary>The receiver of the last state transfer, if there was one.</summary>
-    internal TrackedReceiver? Receiver { get; private set; }
+    internal IdleTrackingSnapshotReceiver? SnapshotReceiver { get; private set; }
 
     /// <summary>
     /// The eraser of the node's log, or null if no node runs this state machine directly. It is not part of <see cref="IRaftNode"/>, because an
@@ -179,10 +181,10 @@ public sealed class KeyValueStateMachine
     /// <param name="directory">The store's directory. Disposing the state machine closes it.</param>
     /// <param name="options">The store's options. Only the cache and checkpoint sizes are used.</param>
     /// <exception cref="StorageException">The store cannot be opened.</exception>
-    public static KeyValueStateMachine Open(IStorageDirectory directory, KeyValueStoreOptions options) => new(directory, StoreOptions(options));
+    public static KeyValueStateMachine Open(IStorageDirectory directory, KeyValueStoreOptions options) => new(directory, CreateMvccOptions(options));
 
     /// <summary>Derives the MVCC store's options from the member's options.</summary>
-    internal static MvccOptions StoreOptions(KeyValueStoreOptions options)
+    internal static MvccOptions CreateMvccOptions(KeyValueStoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
         return new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes, CheckpointBytes = options.CheckpointBytes, WritesAhead = true };
@@ -203,7 +205,7 @@ public sealed class KeyValueStateMachine
     internal KeyValueStateMachine OpenCopy(string name, MvccOptions options)
     {
         KeyValueStateMachine copy = new(options) { SessionsMax = SessionsMax };
-        copy._store = copy.Load(MvccStore.OpenExisting(_directory!, name, options));
+        copy._store = copy.LoadCachedState(MvccStore.OpenExisting(_directory!, name, options));
         return copy;
     }
 
@@ -224,7 +226,7 @@ public sealed class KeyValueStateMachine
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         ArgumentNullException.ThrowIfNull(results);
-        using Lock.Scope writing = _writeLock.EnterScope();
+        using Lock.Scope writeScope = _writeLock.EnterScope();
         int from = 0;
         for (int i = 0; i < commands.Length; i++)
         {
@@ -241,23 +243,25 @@ public sealed class KeyValueStateMachine
         ApplyFrom(commands, from, results);
     }
 
-    void IStoreMachine.AttachLog(ILogEraser log) => LogEraser = log;
+    void IStoreStateMachine.AttachLogEraser(ILogEraser log) => LogEraser = log;
 
-    byte[]? IStoreMachine.RecordRemoval(NodeId member, string? address, int format) =>
-        format < MachineFormat.Second ? null : CommandCodec.Write(new ChangeRecordsCommand([FormerMemberRecords.Add(member, address)])).ToArray();
+    byte[]? IStoreStateMachine.CreateMemberRemovalCommand(NodeId member, string? address, int format) =>
+        format < MachineFormat.Second
+            ? null
+            : CommandCodec.Write(new ChangeRecordsCommand([FormerMemberRecords.CreateAddChange(member, address)])).ToArray();
 
     bool IApplyHints.TakeObserved() => Readers.ReadAndResetEntered() | Signal.HasListeners;
 
     // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.
     bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) => Rewriter is not { IsActive: true }
-        && !_isCheckpointing && FitsCache && !Store.TidyDue && CommandCodec.TryReadPut(command, MachineFormat.Newest, out _, out _, out _);
+        && !_isCheckpointing && FitsInCache && !Store.TidyDue && CommandCodec.TryReadPut(command, MachineFormat.Newest, out _, out _, out _);
 
     // Applies the commands from an index on, in one transaction.
     private void ApplyFrom(ReadOnlySpan<Command> commands, int from, ICommandResults results)
     {
-        IReadOnlyList<LeaseChange> leases;
-        IReadOnlyCollection<long>? detached;
-        ClockRecord clockBefore = _clock;
+        IReadOnlyList<LeaseChange> leaseChanges;
+        IReadOnlyCollection<long>? leasesWithDetachedKeys;
+        ClusterClockRecord clockBefore = _clock;
         bool hasErasureStep;
         bool hasErasureProgress;
         long bytes = 0;
@@ -266,11 +270,11 @@ public sealed class KeyValueStateMachine
             transaction.RaiseFormat(MachineFormat.StoreFormat(commands[^1].Format));
             // An uncommitted batch leaves the cached sessions ahead of the store, so they are then reloaded.
             SessionTable sessions = _cachedStore == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
-            TableJournal? journal = Settings.Journal;
+            MetadataChangeJournal? journal = Settings.Journal;
             journal?.BeginBatch(Store);
             CommandRunner runner = new(transaction, sessions, _alarms, ThrowIfAborted, Settings.ResponseBytesMax, journal)
             {
-                DropRules = _cachedStore == Store ? _dropRules : null,
+                OldValueDropRules = _cachedStore == Store ? _dropRules : null,
             };
             _cachedStore = null;
             for (int i = from; i < commands.Length; i++)
@@ -281,31 +285,31 @@ public sealed class KeyValueStateMachine
                 bool isAwaited = results.IsAwaited(i);
                 StoreResult result = runner.Run(commands[i], isAwaited);
                 if (isAwaited)
-                    results.Set(i, ResultCodec.Write(result, _responseMemory));
+                    results.Set(i, ResultCodec.Write(result, _responseAllocator));
             }
             results.Begin(commands.Length);
             sessions.Save(transaction);
-            detached = transaction.DetachedLeases;
+            leasesWithDetachedKeys = transaction.DetachedLeases;
             LogPosition last = commands[^1].Position;
             transaction.Commit(new StorePosition(last.Term.Value, last.Index.Value));
             if (runner.TouchesRecords)
                 Interlocked.Increment(ref _recordGeneration);
-            (leases, _clock) = (runner.Leases.Changes, runner.Leases.Clock ?? clockBefore);
+            (leaseChanges, _clock) = (runner.Leases.Changes, runner.Leases.Clock ?? clockBefore);
             _alarms = runner.Alarms.Current;
             Volatile.Write(ref _reserveCreditBytes, _reserveCreditBytes + runner.ReserveCreditBytes);
             hasErasureProgress = runner.HasErasureStep || runner.TouchesRecords;
-            Volatile.Write(ref _erasureCalledAt, runner.ErasureCalledAt ?? _erasureCalledAt);
+            Volatile.Write(ref _userErasureRequestRevision, runner.UserErasureRequestRevision ?? _userErasureRequestRevision);
             (hasErasureStep, _erasure) = (runner.HasErasureStep, runner.Erasure ?? _erasure);
-            (_sessions, _dropRules, _cachedStore) = (sessions, runner.DropRules, Store);
+            (_sessions, _dropRules, _cachedStore) = (sessions, runner.OldValueDropRules, Store);
         }
         Rewriter?.Record(commands[from..]);
-        Interlocked.Add(ref _commandBytes, bytes);
-        if (leases.Count > 0 || _clock.Index != clockBefore.Index)
-            LeasesChanged?.Invoke(leases);
-        if (detached is not null)
-            KeysDetached?.Invoke(detached);
+        Interlocked.Add(ref _commandBytesSinceCheckpoint, bytes);
+        if (leaseChanges.Count > 0 || _clock.Index != clockBefore.Index)
+            LeasesChanged?.Invoke(leaseChanges);
+        if (leasesWithDetachedKeys is not null)
+            KeysDetached?.Invoke(leasesWithDetachedKeys);
         // Cleanup keeps pace with the writes that make it necessary.
-        CleanUp(Math.Max(CleanupSteps / 4, commands.Length - from));
+        CleanUp(Math.Max(CleanupStepsPerRound / 4, commands.Length - from));
         Signal.Publish(Store.Revision);
         if (hasErasureStep)
             ErasureChanged?.Invoke();
@@ -318,7 +322,7 @@ public sealed class KeyValueStateMachine
     {
         lock (_replaceLock)
         {
-            long checkpointedBytes = Volatile.Read(ref _commandBytes);
+            long checkpointedBytes = Volatile.Read(ref _commandBytesSinceCheckpoint);
             _isCheckpointing = true;
             try
             {
@@ -328,7 +332,7 @@ public sealed class KeyValueStateMachine
             {
                 _isCheckpointing = false;
             }
-            Interlocked.Add(ref _commandBytes, -checkpointedBytes);
+            Interlocked.Add(ref _commandBytesSinceCheckpoint, -checkpointedBytes);
         }
     }
 
@@ -337,12 +341,12 @@ public sealed class KeyValueStateMachine
     public IMachineSnapshot OpenSnapshot()
     {
         lock (_replaceLock)
-            return new StoreSnapshot(new StoreExport(Store.BeginBackup(), isDump: false));
+            return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), isDump: false));
     }
 
-    IMachineSnapshot IStoreMachine.OpenSnapshot(int activeFormat)
+    IMachineSnapshot IStoreStateMachine.OpenSnapshot(int activeFormat)
     {
-        if (!MachineFormat.CompressesCopies(activeFormat))
+        if (!MachineFormat.CompressesSnapshots(activeFormat))
             return OpenSnapshot();
         lock (_replaceLock)
         {
@@ -355,18 +359,18 @@ public sealed class KeyValueStateMachine
             {
                 // The previous checkpoint is larger, but just as valid.
             }
-            return new StoreSnapshot(new StoreExport(Store.BeginBackup(), isDump: true));
+            return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), isDump: true));
         }
     }
 
     /// <inheritdoc/>
-    public IMachineReceiver BeginReceive() => Receiver = new TrackedReceiver(new StoreReceiver(this, _directory!));
+    public IMachineReceiver BeginReceive() => SnapshotReceiver = new IdleTrackingSnapshotReceiver(new StoreSnapshotReceiver(this, _directory!));
 
     /// <inheritdoc/>
-    public IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format) => StoreSlice.Open(this, from, format);
+    public IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format) => StoreSliceHasher.Open(this, from, format);
 
     /// <inheritdoc/>
-    public bool Idle() => CleanUp(CleanupSteps);
+    public bool Idle() => CleanUp(CleanupStepsPerRound);
 
     /// <inheritdoc/>
     public bool KeepHeadroom()
@@ -382,7 +386,7 @@ public sealed class KeyValueStateMachine
     public bool MakesRoom(ReadOnlyMemory<byte> command) =>
         CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? decoded) != OperationStatus.Done
         || decoded is not OperationCommand write || !write.Operation.HasPut
-        || Store.HeadroomLeftAfter(command.Length) >= StoreSpace.HeadroomMin(write.Reserve);
+        || Store.HeadroomLeftAfter(command.Length) >= StoreSpaceMonitor.HeadroomFractionMin(write.ReserveUse);
 
     /// <summary>Closes the store. A final checkpoint saves the next start from replaying the log; durability does not depend on it.</summary>
     /// <param name="writesCheckpoint">Whether to write that checkpoint.</param>
@@ -413,7 +417,7 @@ public sealed class KeyValueStateMachine
     }
 
     /// <summary>Replaces the store with a verified copy of another member's store, while no read is running.</summary>
-    internal void Replace(StoreRestore copy)
+    internal void ReplaceStore(StoreRestore copy)
     {
         // Wait for the readers before taking the lock, because one of them may be about to write a checkpoint.
         Readers.Pause();
@@ -431,22 +435,22 @@ public sealed class KeyValueStateMachine
         {
             Readers.Resume();
         }
-        Signal.Restart(Store.Revision);
+        Signal.PublishStoreReplaced(Store.Revision);
         ErasureChanged?.Invoke();
         ErasureProgress.Notify();
     }
 
-    private MvccStore OpenStore() => Load(MvccStore.Open(_directory!, _options));
+    private MvccStore OpenStore() => LoadCachedState(MvccStore.Open(_directory!, _options));
 
-    private MvccStore Load(MvccStore store)
+    private MvccStore LoadCachedState(MvccStore store)
     {
         try
         {
-            _alarms = StoredAlarms.ReadAll(store);
+            _alarms = StoredAlarmTable.ReadAll(store);
             using MvccReadTransaction view = store.BeginRead();
             ErasureRecord erasure = ErasureRecord.Read(view);
-            Volatile.Write(ref _erasureCalledAt, erasure.RequestedRevision);
-            (_clock, _erasure) = (ClockRecord.Read(view), erasure);
+            Volatile.Write(ref _userErasureRequestRevision, erasure.RequestedRevision);
+            (_clock, _erasure) = (ClusterClockRecord.Read(view), erasure);
             return store;
         }
         catch
@@ -476,5 +480,5 @@ public sealed class KeyValueStateMachine
             throw new OperationCanceledException("The store was closed before all commands were applied.");
     }
 
-    private static LogPosition Position(StorePosition position) => new(new Term(position.Term), new LogIndex(position.Index));
+    private static LogPosition ToLogPosition(StorePosition position) => new(new Term(position.Term), new LogIndex(position.Index));
 }

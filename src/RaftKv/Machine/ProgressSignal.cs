@@ -6,7 +6,7 @@ internal sealed class ProgressSignal
     private TaskCompletionSource _next = new();
 
     /// <summary>Completes at the next notification. Get it before you read the state, so that no change is missed.</summary>
-    public Task Next => Volatile.Read(ref _next).Task;
+    public Task NextNotification => Volatile.Read(ref _next).Task;
 
     public void Notify() => Interlocked.Exchange(ref _next, new TaskCompletionSource()).SetResult();
 }

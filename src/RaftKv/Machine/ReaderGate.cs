@@ -4,9 +4,9 @@ namespace RaftKv.Machine;
 internal sealed class ReaderGate
 {
     private readonly object _gate = new();
-    private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private int _readers;
-    private TaskCompletionSource? _drainCount;
+    private readonly TaskCompletionSource _closedAndDrained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private int _readerCount;
+    private TaskCompletionSource? _emptied;
     private bool _wasEntered;
     private bool _paused;
     private bool _closed;
@@ -20,7 +20,7 @@ internal sealed class ReaderGate
             while (_paused && !_closed)
                 Monitor.Wait(_gate);
             ObjectDisposedException.ThrowIf(_closed, typeof(KeyValueStateMachine));
-            _readers++;
+            _readerCount++;
             _wasEntered = true;
         }
     }
@@ -34,13 +34,13 @@ internal sealed class ReaderGate
         TaskCompletionSource? emptied;
         lock (_gate)
         {
-            if (--_readers > 0)
+            if (--_readerCount > 0)
                 return;
-            (emptied, _drainCount) = (_drainCount, null);
+            (emptied, _emptied) = (_emptied, null);
             if (_paused)
                 Monitor.PulseAll(_gate);
             if (_closed)
-                _drained.TrySetResult();
+                _closedAndDrained.TrySetResult();
         }
         emptied?.SetResult();
     }
@@ -49,7 +49,7 @@ internal sealed class ReaderGate
     public Task WaitUntilEmptyAsync(CancellationToken cancellationToken)
     {
         lock (_gate)
-            return _readers == 0 ? Task.CompletedTask : (_drainCount ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
+            return _readerCount == 0 ? Task.CompletedTask : (_emptied ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>
@@ -58,7 +58,7 @@ internal sealed class ReaderGate
         lock (_gate)
         {
             _paused = true;
-            while (_readers > 0)
+            while (_readerCount > 0)
                 Monitor.Wait(_gate);
         }
     }
@@ -80,9 +80,9 @@ internal sealed class ReaderGate
         {
             _closed = true;
             Monitor.PulseAll(_gate);
-            if (_readers == 0)
-                _drained.TrySetResult();
+            if (_readerCount == 0)
+                _closedAndDrained.TrySetResult();
         }
-        return _drained.Task;
+        return _closedAndDrained.Task;
     }
 }

@@ -12,10 +12,10 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     private LinkedList<TaskCompletionSource> _waiters = new();
     private Exception? _closeReason;
     private long _revision;
-    private long _restarts;
+    private long _storeGeneration;
 
     /// <summary>Called with the new store's revision when the store was replaced, before anything is written to it.</summary>
-    public Action<long>? Restarted { get; set; }
+    public Action<long>? StoreReplaced { get; set; }
 
     /// <summary>Called once the signal is closed.</summary>
     public Action? Closed { get; set; }
@@ -32,7 +32,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     public bool HasListeners => _waiters.Count > 0 || Changed is not null;
 
     /// <summary>How often the store was replaced.</summary>
-    public long Restarts => Volatile.Read(ref _restarts);
+    public long StoreGeneration => Volatile.Read(ref _storeGeneration);
 
     /// <summary>The reason why the signal was closed, or null while it is open.</summary>
     public Exception? CloseReason => Volatile.Read(ref _closeReason);
@@ -40,20 +40,20 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     /// <summary>Completes when the revision is reached, the store is replaced, or the signal is closed.</summary>
     /// <returns>The reason why the signal was closed, or null while it is open.</returns>
     public Task<Exception?> WaitForRevisionAsync(long revision, CancellationToken cancellationToken) =>
-        WaitForRevisionAsync(revision, Restarts, cancellationToken);
+        WaitForRevisionAsync(revision, StoreGeneration, cancellationToken);
 
     /// <param name="revision">The revision.</param>
-    /// <param name="restarts">The value of <see cref="Restarts"/> when the revision was chosen.</param>
+    /// <param name="storeGeneration">The value of <see cref="StoreGeneration"/> when the revision was chosen.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="WaitForRevisionAsync(long, CancellationToken)"/>
-    public async Task<Exception?> WaitForRevisionAsync(long revision, long restarts, CancellationToken cancellationToken)
+    public async Task<Exception?> WaitForRevisionAsync(long revision, long storeGeneration, CancellationToken cancellationToken)
     {
         while (true)
         {
             LinkedListNode<TaskCompletionSource> waiter;
             lock (_gate)
             {
-                if (_closeReason is not null || _revision >= revision || _restarts != restarts)
+                if (_closeReason is not null || _revision >= revision || _storeGeneration != storeGeneration)
                     return _closeReason;
                 waiter = _waiters.AddLast(new TaskCompletionSource(_waiterOptions));
             }
@@ -70,7 +70,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
 
     /// <summary>Waits for a time. It returns early if the signal is closed or the store is replaced.</summary>
     /// <returns>The reason why the signal was closed, or null while it is open.</returns>
-    public async Task<Exception?> PauseAsync(TimeSpan delay, TimeProvider time)
+    public async Task<Exception?> DelayAsync(TimeSpan delay, TimeProvider time)
     {
         using CancellationTokenSource timeout = new(delay, time);
         await ((Task)WaitForRevisionAsync(long.MaxValue, timeout.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -94,16 +94,16 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     /// <summary>
     /// Publishes the revision of a store that has replaced the previous one. The revision may be lower, until the store catches up.
     /// </summary>
-    public void Restart(long revision)
+    public void PublishStoreReplaced(long revision)
     {
         LinkedList<TaskCompletionSource>? waiters;
         lock (_gate)
         {
             Volatile.Write(ref _revision, revision);
-            Volatile.Write(ref _restarts, _restarts + 1);
+            Volatile.Write(ref _storeGeneration, _storeGeneration + 1);
             waiters = TakeWaiters();
         }
-        Restarted?.Invoke(revision);
+        StoreReplaced?.Invoke(revision);
         Wake(waiters);
     }
 

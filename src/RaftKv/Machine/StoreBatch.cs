@@ -6,12 +6,12 @@ namespace RaftKv.Machine;
 /// <param name="transaction">The batch.</param>
 /// <param name="leases">The leases, including the batch's changes.</param>
 /// <param name="throwIfAborted">Called between the steps of long work. It throws to abandon the batch.</param>
-internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases leases, Action? throwIfAborted = null) : IStoreView, IStoreWriter
+internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeaseTable leases, Action? throwIfAborted = null) : IStoreView, IStoreWriter
 {
     // About a millisecond of work.
     private const int KeysPerStep = 4096;
 
-    public TableJournal? Journal { get; init; }
+    public MetadataChangeJournal? Journal { get; init; }
 
     public long Revision => transaction.Revision;
 
@@ -26,12 +26,12 @@ internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases 
     public void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long lease)
     {
         long revision = transaction.Put(key.Span, value.Span, lease);
-        Journal?.AddPut(key.Span, value.Span, revision);
+        Journal?.AddPutIfEmpty(key.Span, value.Span, revision);
     }
 
     public long Delete(KeyRange keys)
     {
-        (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) = (Queries.Start(keys), Queries.End(keys));
+        (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) = (MvccQueries.EncodeStart(keys), MvccQueries.EncodeEnd(keys));
         long deleted = 0;
         for (int count = transaction.DeleteFirst(start, end, KeysPerStep); count > 0; count = transaction.DeleteFirst(start, end, KeysPerStep))
         {

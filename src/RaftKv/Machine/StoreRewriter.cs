@@ -15,11 +15,11 @@ namespace RaftKv.Machine;
 /// </remarks>
 internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions options) : ICommandResults, IDisposable
 {
-    private const string CopyName = MvccStore.FileName + ".rewrite";
-    private const string SpoolName = MvccStore.FileName + ".commands";
+    private const string CopyFileName = MvccStore.FileName + ".rewrite";
+    private const string SpoolFileName = MvccStore.FileName + ".commands";
 
     // Applying this many bytes of commands takes some milliseconds. Writers wait for at most about that much at the switch.
-    private const int StepBytes = 256 * 1024;
+    private const int ReplayBatchBytes = 256 * 1024;
 
     // Held during a step, so that closing waits for it.
     private readonly Lock _stepLock = new();
@@ -33,8 +33,8 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     /// <summary>Whether a rewrite is running.</summary>
     public bool IsActive => _spool is not null;
 
-    /// <summary>Whether the copy is too far behind for <see cref="Switch"/> to be quick.</summary>
-    public bool IsBehind => _spool?.UnreadBytes > StepBytes;
+    /// <summary>Whether the copy is too far behind for <see cref="SwitchToCopy"/> to be quick.</summary>
+    public bool IsCopyBehind => _spool?.UnreadBytes > ReplayBatchBytes;
 
     private IStorageDirectory Directory => machine.Directory;
 
@@ -66,13 +66,13 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
             throw new StorageFullException($"Rewriting the store needs {(neededBytes >> 20) + 1} MiB of free space in {Directory.Path}.");
         using (MvccReadTransaction view = BeginRecording(revision))
         {
-            StoreRebuild.Begin(view, Directory, CopyName, () =>
+            StoreRebuilder.Begin(view, Directory, CopyFileName, () =>
             {
                 ThrowIfAbandoned();
                 progress();
             }).Dispose();
         }
-        _copy = machine.OpenCopy(CopyName, new MvccOptions
+        _copy = machine.OpenCopy(CopyFileName, new MvccOptions
         {
             CacheBytes = Math.Max(1 << 20, options.CacheBytes / 8),
             CheckpointBytes = options.CheckpointBytes,
@@ -86,9 +86,11 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     public void CatchUp() => RunStep(Replay);
 
     /// <summary>Pauses the writer, applies the last commands to the copy, and makes the copy the store's file.</summary>
-    public void Switch() => RunStep(() => machine.RunExclusive(ReplaceFile, prepare: Replay));
+    public void SwitchToCopy() => RunStep(() => machine.RunExclusive(ReplaceFile, prepare: Replay));
 
-    /// <summary>Closes the replaced file, and deletes the temporary files. After <see cref="Switch"/>, wait for the current readers first.</summary>
+    /// <summary>
+    /// Closes the replaced file, and deletes the temporary files. After <see cref="SwitchToCopy"/>, wait for the current readers first.
+    /// </summary>
     public void End() => RunStep(() =>
     {
         Close();
@@ -97,13 +99,13 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
 
     /// <summary>Deletes the store's other copies: temporary files, and damaged stores that were set aside.</summary>
     /// <returns>The paths of the damaged stores.</returns>
-    /// <exception cref="RaftKvException">A state transfer has been active since <see cref="TrackedReceiver.MarkIdle"/>.</exception>
+    /// <exception cref="RaftKvException">A state transfer has been active since <see cref="IdleTrackingSnapshotReceiver.MarkIdle"/>.</exception>
     public IReadOnlyList<string> DeleteCopies()
     {
         IReadOnlyList<string> deleted = [];
         RunStep(() =>
         {
-            if (machine.Receiver?.TryDisposeIdle() == false)
+            if (machine.SnapshotReceiver?.TryDisposeIdle() == false)
                 throw StoreReplacedError();
             deleted = Directory.DeleteAll(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
         });
@@ -123,7 +125,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) =>
         throw new InvalidOperationException("A command result was set during a store rewrite, although no caller is waiting for it.");
 
-    private static bool IsTemporaryFile(string name) => name is CopyName or SpoolName;
+    private static bool IsTemporaryFile(string name) => name is CopyFileName or SpoolFileName;
 
     private static RaftKvException StoreReplacedError() =>
         new("The store is being replaced by another member's.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
@@ -135,7 +137,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
         {
             if (machine.Erasure.Revision < revision)
                 throw StoreReplacedError();
-            (_source, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolName)));
+            (_source, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolFileName)));
             view = _source.BeginRead();
         });
         return view!;
@@ -147,15 +149,15 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
         Invariant.Check(_copy!.Applied == machine.Applied && _copy.Store.Revision == machine.Store.Revision);
         CloseCopy();
         StopRecording();
-        _oldFile = machine.Store.SwitchTo(Directory, CopyName);
+        _oldFile = machine.Store.SwitchToFile(Directory, CopyFileName);
     }
 
     private void Replay()
     {
-        for (long remaining = _spool!.UnreadBytes; remaining > 0; remaining -= StepBytes)
+        for (long remaining = _spool!.UnreadBytes; remaining > 0; remaining -= ReplayBatchBytes)
         {
             ThrowIfAbandoned();
-            if (_spool.Read(StepBytes) is { Length: > 0 } commands)
+            if (_spool.Read(ReplayBatchBytes) is { Length: > 0 } commands)
                 _copy!.Apply(commands, this);
             if (_copy!.CheckpointDue)
                 _copy.Checkpoint();

@@ -6,7 +6,7 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>The store as of one checkpoint, for transfer to another member.</summary>
-internal sealed class StoreSnapshot(StoreExport export) : IMachineSnapshot, IVerifiableSnapshot
+internal sealed class StoreSnapshot(StoreExporter export) : IMachineSnapshot, IVerifiableSnapshot
 {
     public LogPosition Position => new(new Term(export.Backup.Position.Term), new LogIndex(export.Backup.Position.Index));
 

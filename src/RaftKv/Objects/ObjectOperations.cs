@@ -9,15 +9,15 @@ namespace RaftKv.Objects;
 public sealed class ObjectOperations
 {
     // A member's diagnostic data must fit in one datagram.
-    private const int FactsBytesMax = 32 * 1024;
+    private const int DiagnosticsBytesMax = 32 * 1024;
     private const int TextLengthMax = 1000;
 
-    private readonly ObjectHub _hub;
+    private readonly ObjectReplicaScheduler _scheduler;
 
-    internal ObjectOperations(ObjectHub hub) => _hub = hub;
+    internal ObjectOperations(ObjectReplicaScheduler scheduler) => _scheduler = scheduler;
 
-    /// <inheritdoc cref="ObjectHub.ActiveCount"/>
-    internal int ActiveCount => _hub.ActiveCount;
+    /// <inheritdoc cref="ObjectReplicaScheduler.ActiveCount"/>
+    internal int ActiveCount => _scheduler.ActiveCount;
 
     /// <summary>Returns the current state of an object that is open on this member, as JSON in UTF-8.</summary>
     /// <param name="name">The object's name.</param>
@@ -25,15 +25,16 @@ public sealed class ObjectOperations
     /// <remarks>The object's commands wait while the state is serialized.</remarks>
     public async Task<Stream> ReadStateAsync(string name, CancellationToken cancellationToken = default)
     {
-        IObjectRunner runner = Find(name) ?? throw Refusal($"The object '{name}' is not open on member {_hub.Host.Node.Status.NodeId}.");
-        await _hub.Host.Node.ReadBarrierAsync(cancellationToken).InPlace();
+        IObjectReplicaRunner runner = Find(name)
+            ?? throw NotAppliedError($"The object '{name}' is not open on member {_scheduler.Host.Node.Status.NodeId}.");
+        await _scheduler.Host.Node.ReadBarrierAsync(cancellationToken).InPlace();
         try
         {
             return (await runner.ReadJsonAsync(cancellationToken).InPlace()).Open();
         }
         catch (Exception failure) when (failure is not (RaftKvException or OperationCanceledException))
         {
-            throw Refusal($"The state of the object '{name}' cannot be shown. {failure.Message}", failure);
+            throw NotAppliedError($"The state of the object '{name}' cannot be shown. {failure.Message}", failure);
         }
     }
 
@@ -42,22 +43,23 @@ public sealed class ObjectOperations
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<Stream> ReadLogAsync(string name, CancellationToken cancellationToken = default)
     {
-        (ObjectEntry[] entries, CommandPosition[] failures) = await ReadAsync(Keys(name), cancellationToken).InPlace();
-        (HashSet<CommandPosition> failed, IObjectRunner? runner) = ([.. failures], Find(name));
-        return StateBytes.Write(output =>
+        (ObjectLogEntry[] entries, CommandPosition[] failures) = await ReadAsync(KeysFor(name), cancellationToken).InPlace();
+        (HashSet<CommandPosition> failed, IObjectReplicaRunner? runner) = ([.. failures], Find(name));
+        return SerializedState.Write(output =>
         {
             using Utf8JsonWriter json = new(output);
             json.WriteStartArray();
-            foreach (ObjectEntry entry in entries.Where(static entry => !entry.IsCheckpoint))
+            foreach (ObjectLogEntry entry in entries.Where(static entry => !entry.IsCheckpoint))
             {
-                for (CommandPosition position = new(entry.Source!.ModRevision, 0); HasCommandAt(entry, position); position = position with
+                for (CommandPosition position = new(entry.StoredPair!.ModRevision, 0); HasCommandAt(entry, position); position = position with
                 {
                     Index = position.Index + 1,
                 })
                 {
                     json.WriteStartObject();
                     json.WriteString("position", position.ToString());
-                    json.WriteString("name", entry.Version > 0 ? "migration" : runner?.NameOf(entry.Commands[position.Index].Span) ?? "command");
+                    json.WriteString(
+                        "name", entry.MigrationVersion > 0 ? "migration" : runner?.GetCommandName(entry.Commands[position.Index].Span) ?? "command");
                     json.WriteBoolean("failed", failed.Contains(position));
                     json.WriteEndObject();
                 }
@@ -76,80 +78,82 @@ public sealed class ObjectOperations
     public async Task SkipCommandAsync(string name, string position, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(position);
-        ObjectKeys keys = Keys(name);
+        ObjectKeyLayout keys = KeysFor(name);
         CommandPosition commandPosition = CommandPosition.Parse(position)
-            ?? throw Refusal($"'{position}' is not the position of a command, such as 1042.0.");
-        ObjectEntry[] entries = (await ReadAsync(keys, cancellationToken).InPlace()).Entries;
-        (ObjectReader reader, long seenRevision) = (new(_hub.Host.Reader, keys), _hub.Host.Signal.Revision);
+            ?? throw NotAppliedError($"'{position}' is not the position of a command, such as 1042.0.");
+        ObjectLogEntry[] entries = (await ReadAsync(keys, cancellationToken).InPlace()).Entries;
+        (StoredObjectReader reader, long seenRevision) = (new(_scheduler.Host.Reader, keys), _scheduler.Host.Signal.Revision);
         SnapshotHeader? header = reader.ReadHeader();
         string notFoundMessage =
             $"The object '{name}' has no command at {commandPosition} after its last snapshot. `raftkv objects log {name}` lists the commands.";
         if (header?.Revision > commandPosition.Revision || !entries.Any(entry => HasCommandAt(entry, commandPosition)))
-            throw Refusal(notFoundMessage);
-        Transaction skip = Transaction.When(Compare.ModRevision(keys.Header).Equal(header?.StoredAt ?? 0))
-            .Then(FailureRecord.Put(_hub.Host, keys, commandPosition.Revision, [commandPosition.Index]));
+            throw NotAppliedError(notFoundMessage);
+        Transaction skipTransaction = Transaction.When(Compare.ModRevision(keys.SnapshotHeaderKey).Equal(header?.StoredAtRevision ?? 0))
+            .Then(CommandFailureRecord.CreatePut(_scheduler.Host, keys, commandPosition.Revision, [commandPosition.Index]));
         // Lower the settled revision, so that the outcomes of later commands are decided again: they may throw once this one is skipped. Keep it if
         // the local replica has a fault, because that replica would discard every later command that its build cannot apply.
-        if (Find(name)?.Describe() is { Fault: null } && reader.ReadRecordedRevision() >= commandPosition.Revision
+        if (Find(name)?.Describe() is { Fault: null } && reader.ReadOutcomeWatermark() >= commandPosition.Revision
             && !reader.HasFailed(commandPosition))
         {
-            skip = Transaction.When(skip.Compares).Then([
-                Operation.Nested(Transaction.When(Compare.ModRevision(keys.FailuresOf(0, commandPosition.Revision)).Less(seenRevision + 1))
-                    .Then(OutcomeWatermark.Put(keys, commandPosition.Revision - 1))),
-                .. skip.Success]);
+            skipTransaction = Transaction.When(skipTransaction.Compares).Then([
+                Operation.Nested(Transaction.When(Compare.ModRevision(keys.FailuresBetween(0, commandPosition.Revision)).Less(seenRevision + 1))
+                    .Then(CommandOutcomeWatermark.CreatePut(keys, commandPosition.Revision - 1))),
+                .. skipTransaction.Success]);
         }
-        if (!(await _hub.Host.TransactAsync(skip).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
-            throw Refusal(notFoundMessage);
+        if (!(await _scheduler.Host.TransactAsync(skipTransaction).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
+            throw NotAppliedError(notFoundMessage);
     }
 
     /// <summary>Returns the facts of as many replicas as fit in a datagram, those with a problem first, and the total number of replicas.</summary>
     internal (ObjectFacts[] Listed, int Count) Describe()
     {
-        IReadOnlyList<IObjectRunner> runners = _hub.Runners;
+        IReadOnlyList<IObjectReplicaRunner> runners = _scheduler.Runners;
         int bytes = 0;
         ObjectFacts[] listed =
         [
             .. runners.Select(static runner => runner.Describe()).OrderBy(static facts => (facts.Fault is null, facts.Warning is null))
                 .ThenBy(static facts => facts.Name, StringComparer.Ordinal)
                 .Select(static facts => facts with { Fault = Shorten(facts.Fault), Warning = Shorten(facts.Warning) })
-                .TakeWhile(facts => (bytes += JsonSerializer.SerializeToUtf8Bytes(facts, FactsJson.Default.ObjectFacts).Length) <= FactsBytesMax),
+                .TakeWhile(
+                    facts => (bytes += JsonSerializer.SerializeToUtf8Bytes(facts, FactsJson.Default.ObjectFacts).Length) <= DiagnosticsBytesMax),
         ];
         return (listed, runners.Count);
     }
 
     private static string? Shorten(string? text) => text?.Length > TextLengthMax ? text[..TextLengthMax] + "..." : text;
 
-    private static bool HasCommandAt(ObjectEntry entry, CommandPosition position) =>
-        entry.Source!.ModRevision == position.Revision && position.Index < (entry.Version > 0 ? 1 : entry.Commands.Count);
+    private static bool HasCommandAt(ObjectLogEntry entry, CommandPosition position) =>
+        entry.StoredPair!.ModRevision == position.Revision && position.Index < (entry.MigrationVersion > 0 ? 1 : entry.Commands.Count);
 
-    private static RaftKvException Refusal(string message, Exception? cause = null) => new(message, WriteOutcome.NotApplied, null, cause);
+    private static RaftKvException NotAppliedError(string message, Exception? cause = null) => new(message, WriteOutcome.NotApplied, null, cause);
 
-    private static ObjectKeys Keys(string name)
+    private static ObjectKeyLayout KeysFor(string name)
     {
         try
         {
-            return new ObjectKeys(name);
+            return new ObjectKeyLayout(name);
         }
         catch (ArgumentException invalid) when (name is not null)
         {
-            throw Refusal($"There is no object '{name}'.", invalid);
+            throw NotAppliedError($"There is no object '{name}'.", invalid);
         }
     }
 
-    private IObjectRunner? Find(string name) => _hub.Runners.Where(runner => runner.Name == name).MaxBy(static runner => runner.LatestVersion);
+    private IObjectReplicaRunner? Find(string name) =>
+        _scheduler.Runners.Where(runner => runner.Name == name).MaxBy(static runner => runner.LatestVersion);
 
-    private async Task<(ObjectEntry[] Entries, CommandPosition[] Failures)> ReadAsync(ObjectKeys keys, CancellationToken cancellationToken)
+    private async Task<(ObjectLogEntry[] Entries, CommandPosition[] Failures)> ReadAsync(ObjectKeyLayout keys, CancellationToken cancellationToken)
     {
-        await _hub.Host.Reader.BarrierAsync(cancellationToken).InPlace();
+        await _scheduler.Host.Reader.BarrierAsync(cancellationToken).InPlace();
         try
         {
-            return _hub.Host.Reader.Count(keys.WatchedRange, revision: 0) > 0
-                ? new ObjectReader(_hub.Host.Reader, keys).ReadLog()
-                : throw Refusal($"There is no object '{keys.Name}'.");
+            return _scheduler.Host.Reader.Count(keys.WatchedRange, revision: 0) > 0
+                ? new StoredObjectReader(_scheduler.Host.Reader, keys).ReadLog()
+                : throw NotAppliedError($"There is no object '{keys.Name}'.");
         }
         catch (InvalidDataException invalid)
         {
-            throw Refusal(invalid.Message, invalid);
+            throw NotAppliedError(invalid.Message, invalid);
         }
     }
 }

@@ -15,14 +15,14 @@ namespace RaftKv.Objects;
 public sealed class ReplicatedObject<TState> : IDisposable
     where TState : class, new()
 {
-    private readonly ObjectHost _host;
+    private readonly ObjectHostServices _host;
     private readonly ObjectCodec<TState> _codec;
-    private readonly ObjectRunner<TState> _runner;
+    private readonly ObjectReplicaRunner<TState> _runner;
 
-    internal ReplicatedObject(ObjectHub hub, string name, ObjectCodec<TState> codec)
+    internal ReplicatedObject(ObjectReplicaScheduler scheduler, string name, ObjectCodec<TState> codec)
     {
-        (_host, Name, _codec) = (hub.Host, name, codec);
-        _runner = new ObjectRunner<TState>(hub, new ObjectKeys(name), codec);
+        (_host, Name, _codec) = (scheduler.Host, name, codec);
+        _runner = new ObjectReplicaRunner<TState>(scheduler, new ObjectKeyLayout(name), codec);
     }
 
     /// <summary>The name that identifies the object on all replicas.</summary>
@@ -71,7 +71,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
         long start = serializable ? 0 : _host.Node.Time.GetTimestamp();
         if (!serializable)
             await _host.Node.ReadBarrierAsync(cancellationToken).InPlace();
-        ObjectCall<TState, TResult> call = new(query, static (read, state) => ((Func<TState, TResult>)read!)(state), _host.WaiterOptions)
+        PendingObjectCall<TState, TResult> call = new(query, static (read, state) => ((Func<TState, TResult>)read!)(state), _host.WaiterOptions)
         {
             Revision = serializable ? 0 : Math.Max(1, _host.Signal.Revision),
             StartedAt = start,
@@ -90,7 +90,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
         ArgumentNullException.ThrowIfNull(query);
         while (true)
         {
-            Task change = _runner.NextChange;
+            Task nextChange = _runner.NextChange;
             (bool Exists, TResult Value) found = default;
             try
             {
@@ -102,11 +102,11 @@ public sealed class ReplicatedObject<TState> : IDisposable
             }
             if (found.Exists)
                 yield return found.Value;
-            await change.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await nextChange.WaitAsync(cancellationToken).ConfigureAwait(false);
 
             (bool, TResult) Read(TState state)
             {
-                change = _runner.NextChange;
+                nextChange = _runner.NextChange;
                 return (true, query(state));
             }
         }
@@ -119,13 +119,13 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// The snapshot would change the state, or drop data that a later build stored. No snapshot is stored, and the commands are kept.
     /// </exception>
     public Task SnapshotAsync(CancellationToken cancellationToken = default) =>
-        _runner.Replica.Snapshots.SnapshotAsync(ObjectEntry.AnyCheckpoint, cancellationToken);
+        _runner.Replica.Snapshots.SnapshotAsync(ObjectLogEntry.UnconditionalCheckpoint, cancellationToken);
 
     /// <summary>Closes this replica. Closing the store does so too. The object's data stays in the store.</summary>
     /// <remarks>If commands are still newer than the snapshot when the store closes, the store replays them once to store a snapshot.</remarks>
     public void Dispose() => _runner.Dispose();
 
-    /// <inheritdoc cref="IObjectRunner.SnapshotBeforeStopAsync"/>
+    /// <inheritdoc cref="IObjectReplicaRunner.SnapshotBeforeStopAsync"/>
     internal Task SnapshotBeforeStopAsync(CancellationToken cancellationToken) => _runner.SnapshotBeforeStopAsync(cancellationToken);
 
     private static bool ApplyWithoutResult(object? command, TState state)
@@ -144,7 +144,12 @@ public sealed class ReplicatedObject<TState> : IDisposable
             throw new InvalidRequestException(RequestError.RequestTooLarge, $"The command {command.GetType().Name} has {bytes.Length} bytes, "
                 + $"the limit is {_host.PayloadBytesMax}. Send smaller commands, or raise RequestBytesMax.");
         }
-        ObjectCall<TState, TResult> call = new(null, apply, _host.WaiterOptions) { Command = bytes, CommandCopy = copy, HasResult = hasResult };
+        PendingObjectCall<TState, TResult> call = new(null, apply, _host.WaiterOptions)
+        {
+            Command = bytes,
+            CommandCopy = copy,
+            HasResult = hasResult,
+        };
         call.RegisterCancellation(cancellationToken);
         _runner.Sender.Add(call);
         return call.Task;

@@ -36,17 +36,17 @@ public sealed record MembershipOrder
             MembershipAction.Demote => MembershipChange.Demote(ToNodeId(Member)),
             MembershipAction.Move => MembershipChange.Move(ToNodeId(Member), ParseAddress()),
             MembershipAction.ActivateFormat => MembershipChange.ActivateFormat(),
-            _ => throw Invalid("This member does not support this membership change. It may run an older release."),
+            _ => throw InvalidTargetError("This member does not support this membership change. It may run an older release."),
         };
         return Force ? change.Force() : change;
     }
 
-    private static NodeId ToNodeId(long member) => member >= 1 ? new NodeId(member) : throw Invalid("A member's ID must be 1 or more.");
+    private static NodeId ToNodeId(long member) => member >= 1 ? new NodeId(member) : throw InvalidTargetError("A member's ID must be 1 or more.");
 
     private EndPoint ParseAddress() =>
-        AddressText.Parse(Address ?? "") is { } address && AddressText.IsDestination(address) && MemberAddress.IsValid(Address)
+        AddressParser.Parse(Address ?? "") is { } address && AddressParser.IsConnectable(address) && MemberAddress.IsValid(Address)
             ? address
-            : throw Invalid($"'{Address}' is not a valid member address; write host:port.");
+            : throw InvalidTargetError($"'{Address}' is not a valid member address; write host:port.");
 
-    private static RaftKvException Invalid(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget };
+    private static RaftKvException InvalidTargetError(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget };
 }

@@ -8,7 +8,7 @@ internal sealed record OperatorRequest(string Operation)
     public const string Status = "status";
     public const string ChangeMembers = "change-members";
     public const string MoveLeader = "move-leader";
-    public const string Disarm = "disarm";
+    public const string DisarmAlarms = "disarm";
     public const string Read = "read";
     public const string Count = "count";
     public const string Put = "put";
@@ -16,12 +16,12 @@ internal sealed record OperatorRequest(string Operation)
     public const string Compact = "compact";
     public const string Erase = "erase";
     public const string ErasureStatus = "erasure-status";
-    public const string Dismiss = "dismiss";
+    public const string DismissFormerMembers = "dismiss";
     public const string Backup = "backup";
     public const string Diagnose = "diagnose";
     public const string ObjectState = "object-state";
     public const string ObjectLog = "object-log";
-    public const string ObjectSkip = "object-skip";
+    public const string SkipObjectCommand = "object-skip";
 
     public MembershipOrder? Order { get; init; }
 
@@ -60,7 +60,7 @@ internal sealed record OperatorRequest(string Operation)
     /// <summary>The position of a command in the object's log.</summary>
     public string? Position { get; init; }
 
-    /// <summary>Whether the operation is about jobs or queues, and so goes to <see cref="StoreOperations.ServeWork"/>.</summary>
+    /// <summary>Whether the operation is about jobs or queues, and so goes to <see cref="StoreOperations.JobAndQueueHandler"/>.</summary>
     [JsonIgnore]
     public bool IsAboutWork => Operation?.Split('-')[0] is "work" or "job" or "queue" or "item";
 

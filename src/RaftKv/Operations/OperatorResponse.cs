@@ -14,13 +14,13 @@ internal sealed record OperatorResponse
     /// <summary>Whether more messages follow.</summary>
     public bool More { get; init; }
 
-    public OperatorFailure? Failure { get; init; }
+    public OperatorErrorDto? Failure { get; init; }
 
     public MemberStatus? Status { get; init; }
 
     public IReadOnlyList<AlarmKind>? Alarms { get; init; }
 
-    public IReadOnlyList<OperatorPair>? Pairs { get; init; }
+    public IReadOnlyList<KeyValueDto>? Pairs { get; init; }
 
     /// <summary>The members' diagnostic data, as JSON.</summary>
     public string? Facts { get; init; }
@@ -38,13 +38,13 @@ internal sealed record OperatorResponse
 }
 
 /// <summary>The wire form of a <see cref="RaftKvException"/>.</summary>
-internal sealed record OperatorFailure(string Message, RaftKvError Error, WriteOutcome Outcome);
+internal sealed record OperatorErrorDto(string Message, RaftKvError Error, WriteOutcome Outcome);
 
 /// <summary>The wire form of a <see cref="KeyValue"/>.</summary>
-internal sealed record OperatorPair(
+internal sealed record KeyValueDto(
     ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, long CreateRevision, long ModRevision, long Version, long Lease)
 {
-    public static OperatorPair Of(KeyValue pair) => new(pair.Key, pair.Value, pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease);
+    public static KeyValueDto Of(KeyValue pair) => new(pair.Key, pair.Value, pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease);
 
     public KeyValue ToKeyValue() =>
         new() { Key = Key, Value = Value, CreateRevision = CreateRevision, ModRevision = ModRevision, Version = Version, Lease = Lease };

@@ -11,22 +11,22 @@ namespace RaftKv.Operations;
 public sealed class StoreOperations
 {
     private readonly string _clusterId;
-    private readonly Func<KeyValueStoreStatus> _status;
-    private readonly Func<ClusterMembers> _members;
+    private readonly Func<KeyValueStoreStatus> _getStatus;
+    private readonly Func<ClusterMembers> _getMembers;
     private readonly StoreAlarms _alarms;
 
     internal StoreOperations(string clusterId, Func<KeyValueStoreStatus> status, Func<ClusterMembers> members, StoreAlarms alarms) =>
-        (_clusterId, _status, _members, _alarms) = (clusterId, status, members, alarms);
+        (_clusterId, _getStatus, _getMembers, _alarms) = (clusterId, status, members, alarms);
 
     internal string? Zone { get; init; }
 
     /// <summary>Serves requests about jobs and queues, and returns JSON. RaftKv.Hosting sets it, because both are built on the store.</summary>
-    internal Func<OperatorRequest, CancellationToken, Task<string>>? ServeWork { get; set; }
+    internal Func<OperatorRequest, CancellationToken, Task<string>>? JobAndQueueHandler { get; set; }
 
     /// <summary>Returns the status of this member and its cluster. It is at most one tick old.</summary>
     public MemberStatus GetStatus()
     {
-        KeyValueStoreStatus status = _status();
+        KeyValueStoreStatus status = _getStatus();
         return new MemberStatus
         {
             ClusterId = _clusterId,
@@ -45,7 +45,7 @@ public sealed class StoreOperations
             FailuresTolerated = status.Health?.FailuresTolerated,
             Activity = status.Health is { IsDegraded: true } health ? health.Activity : null,
             Alarms = Kinds(_alarms.Current),
-            Members = [.. _members().List().Select(MemberEntry.Of)],
+            Members = [.. _getMembers().List().Select(MemberEntry.Of)],
         };
     }
 
@@ -56,12 +56,12 @@ public sealed class StoreOperations
     public async Task ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(order);
-        await _members().ChangeAsync(order.ToChange(), cancellationToken).InPlace();
+        await _getMembers().ChangeAsync(order.ToChange(), cancellationToken).InPlace();
     }
 
     /// <summary>Makes a voter the leader; see <see cref="ClusterMembers.MoveLeaderAsync"/>.</summary>
     public Task MoveLeaderAsync(long member, CancellationToken cancellationToken = default) =>
-        _members().MoveLeaderAsync(new NodeId(member), cancellationToken);
+        _getMembers().MoveLeaderAsync(new NodeId(member), cancellationToken);
 
     /// <summary>Clears all alarms. An alarm is raised again if its cause persists.</summary>
     /// <returns>The kinds of the alarms that were active.</returns>

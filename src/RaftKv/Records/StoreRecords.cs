@@ -32,9 +32,9 @@ public sealed class StoreRecords
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<StoreRecord?> GetAsync(string name, bool serializable = false, CancellationToken cancellationToken = default)
     {
-        byte[] blob = BlobNames.Record(EncodeName(name));
+        byte[] blobName = BlobNames.Record(EncodeName(name));
         await PrepareReadAsync(serializable, cancellationToken).InPlace();
-        return _reader.Read(snapshot => snapshot.GetBlob(blob)) is { } found ? StoredRecords.Read(name, found) : null;
+        return _reader.Read(snapshot => snapshot.GetBlob(blobName)) is { } found ? StoredRecordTable.Decode(name, found) : null;
     }
 
     /// <summary>Reads all records whose names have a prefix, sorted by the bytes of their names.</summary>
@@ -44,9 +44,9 @@ public sealed class StoreRecords
     public async ValueTask<IReadOnlyList<StoreRecord>> ListAsync(
         string prefix = "", bool serializable = false, CancellationToken cancellationToken = default)
     {
-        byte[] blobs = BlobNames.Record(KeyRange.Bytes(prefix));
+        byte[] blobPrefix = BlobNames.Record(KeyRange.Bytes(prefix));
         await PrepareReadAsync(serializable, cancellationToken).InPlace();
-        return _reader.Read(snapshot => List(snapshot, blobs));
+        return _reader.Read(snapshot => List(snapshot, blobPrefix));
     }
 
     /// <summary>Changes several records atomically.</summary>
@@ -68,7 +68,7 @@ public sealed class StoreRecords
                 throw new InvalidRequestException(RequestError.DuplicateKey, $"The record '{change.Name}' appears twice in one change.");
         }
         StoreResult result = await _proposer.ProposeAsync(new ChangeRecordsCommand(changes), cancellationToken).InPlace();
-        return result.Status == StoreStatus.RecordChanged ? null : StoreProposer.EnsureApplied(result).Number;
+        return result.Status == StoreCommandStatus.RecordChanged ? null : StoreProposer.EnsureApplied(result).NumericResult;
     }
 
     private static byte[] EncodeName(string name)
@@ -90,7 +90,8 @@ public sealed class StoreRecords
         while (true)
         {
             IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(prefix, after.Span, RecordsPerPage);
-            records.AddRange(page.Select(blob => StoredRecords.Read(Encoding.UTF8.GetString(BlobNames.ParseRecordName(blob.Name.Span)), blob.Value)));
+            records.AddRange(
+                page.Select(blob => StoredRecordTable.Decode(Encoding.UTF8.GetString(BlobNames.ParseRecordName(blob.Name.Span)), blob.Value)));
             if (page.Count < RecordsPerPage)
                 return records;
             after = page[^1].Name;

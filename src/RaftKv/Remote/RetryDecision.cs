@@ -7,13 +7,13 @@ internal enum Retry : byte
     Never = 0,
 
     /// <summary>Retry on another member.</summary>
-    Elsewhere = 1,
+    OnAnotherMember = 1,
 
     /// <summary>Retry after a delay, possibly on another member.</summary>
     Later = 2,
 
     /// <summary>Retry with a new authentication token.</summary>
-    WithToken = 3,
+    WithNewToken = 3,
 }
 
 /// <summary>The classification of a failed attempt.</summary>
@@ -23,10 +23,10 @@ internal enum Retry : byte
 internal readonly record struct RetryDecision(RaftKvError Error, Retry Retry, WriteOutcome Outcome)
 {
     /// <summary>Whether the outcome comes from the session's record of the write, and so covers all earlier attempts too.</summary>
-    public bool IsFinal { get; init; }
+    public bool CoversEarlierAttempts { get; init; }
 
     /// <summary>Whether the write's outcome is unknown after this attempt. <paramref name="wasInDoubt"/> is whether it was unknown before.</summary>
-    public bool LeavesOutcomeUnknown(bool wasInDoubt) => (wasInDoubt && !IsFinal) || Outcome == WriteOutcome.Unknown;
+    public bool LeavesOutcomeUnknown(bool wasInDoubt) => (wasInDoubt && !CoversEarlierAttempts) || Outcome == WriteOutcome.Unknown;
 
     /// <summary>The outcome for the caller if this attempt is the last one.</summary>
     public WriteOutcome OutcomeFor(bool isInDoubt) =>

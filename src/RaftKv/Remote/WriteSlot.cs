@@ -38,9 +38,9 @@ internal struct WriteSlot
     public ResendMode OnFailure(string status, bool isInDoubt)
     {
         // The retry needs a new sequence number. With the same one, the session would return the same status again.
-        if (status == WriteStatuses.Unchanged)
+        if (status == WriteStatusMessages.ResponseLostStoreUnchanged)
             Release();
-        if (status != WriteStatuses.NoSession)
+        if (status != WriteStatusMessages.UnknownSession)
             return ResendMode.ByRetryDecision;
         _session!.IsEvicted = true;
         if (isInDoubt)

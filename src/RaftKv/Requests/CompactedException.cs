@@ -22,7 +22,7 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     internal string? DroppedKey { get; private init; }
 
     /// <summary>For a read of a value that the history does not keep. The key is null if the server has not reported it.</summary>
-    internal static CompactedException Dropped(long revision, long readableRevision, string? key) => new(revision, readableRevision)
+    internal static CompactedException ForDroppedValue(long revision, long readableRevision, string? key) => new(revision, readableRevision)
     {
         DroppedKey = key,
         Reason = (key is null
@@ -33,7 +33,7 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     /// <summary>
     /// Creates the error for a revision that is too large to deliver to a watch. The consumer recovers in the same way as after a compaction.
     /// </summary>
-    internal static CompactedException TooLarge(long revision, long bytesMax) => new(revision, revision + 1)
+    internal static CompactedException ForOversizedRevision(long revision, long bytesMax) => new(revision, revision + 1)
     {
         Reason = $"The changes of revision {revision} exceed the {bytesMax} bytes that MemoryBudgetBytes allows for them. Read the range again, and "
             + "watch from the revision of that read.",

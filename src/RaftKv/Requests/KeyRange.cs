@@ -43,7 +43,7 @@ public sealed class KeyRange
 
     /// <summary>Exactly one key, in UTF-8.</summary>
     [SuppressMessage("Naming", "CA1720", Justification = "The word for one key; no number is near.")]
-    public static KeyRange Single(string key) => Borrow(Bytes(key));
+    public static KeyRange Single(string key) => SingleWithoutCopy(Bytes(key));
 
     /// <summary>Every key that begins with the given bytes; all keys for an empty prefix.</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
@@ -94,7 +94,7 @@ public sealed class KeyRange
     }
 
     /// <summary>A single key that is not copied. Its bytes must not change while the range is in use.</summary>
-    internal static KeyRange Borrow(ReadOnlyMemory<byte> key) => new(key, null, isSingle: true);
+    internal static KeyRange SingleWithoutCopy(ReadOnlyMemory<byte> key) => new(key, null, isSingle: true);
 
     /// <summary>Returns the rest of the range after a page that ended with <paramref name="lastKey"/>.</summary>
     internal KeyRange After(ReadOnlyMemory<byte> lastKey)

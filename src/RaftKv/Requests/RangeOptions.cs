@@ -46,7 +46,7 @@ public sealed class RangeOptions : ReadOptions
     internal bool HasRevisionFilter => (ModRevisionMin | ModRevisionMax | CreateRevisionMin | CreateRevisionMax) != 0;
 
     /// <summary>Whether the options use only features of the first state machine format.</summary>
-    internal bool IsPlain => !CountOnly && !IsSorted && !HasRevisionFilter;
+    internal bool FitsFirstFormat => !CountOnly && !IsSorted && !HasRevisionFilter;
 
     internal bool PassesFilter(KeyValue pair) => pair.ModRevision >= ModRevisionMin && pair.CreateRevision >= CreateRevisionMin
         && (ModRevisionMax == 0 || pair.ModRevision <= ModRevisionMax)

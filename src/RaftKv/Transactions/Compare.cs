@@ -96,16 +96,16 @@ public sealed class Compare
     /// <summary>Begins a condition on the value.</summary>
     public static CompareValue Value(string key) => Value(KeyRange.Single(key));
 
-    internal bool IsSatisfiedBy(long stored) => MatchesOrder(stored.CompareTo(Number));
+    internal bool IsSatisfiedBy(long stored) => SatisfiesRelation(stored.CompareTo(Number));
 
-    internal bool IsSatisfiedBy(ReadOnlySpan<byte> stored) => MatchesOrder(stored.SequenceCompareTo(Bytes.Span));
+    internal bool IsSatisfiedBy(ReadOnlySpan<byte> stored) => SatisfiesRelation(stored.SequenceCompareTo(Bytes.Span));
 
-    private bool MatchesOrder(int order) => Relation switch
+    private bool SatisfiesRelation(int comparison) => Relation switch
     {
-        CompareRelation.Equal => order == 0,
-        CompareRelation.NotEqual => order != 0,
-        CompareRelation.Greater => order > 0,
-        CompareRelation.Less => order < 0,
+        CompareRelation.Equal => comparison == 0,
+        CompareRelation.NotEqual => comparison != 0,
+        CompareRelation.Greater => comparison > 0,
+        CompareRelation.Less => comparison < 0,
         _ => false,
     };
 }

@@ -13,7 +13,7 @@ namespace RaftKv.Transactions;
 public sealed class Transaction
 {
     /// <summary>A larger branch omits optional writes, such as a queue item's trace context, so that they do not exceed the store's limit.</summary>
-    internal const int OptionalWritesMax = 64;
+    internal const int OptionalWriteTrimThreshold = 64;
 
     // The lists are not copied, so the caller must not modify them afterwards.
     internal Transaction(IReadOnlyList<Compare> compares, IReadOnlyList<Operation> success, IReadOnlyList<Operation> failure)
@@ -25,7 +25,7 @@ public sealed class Transaction
         IsReadOnly = success.All(IsRead) && failure.All(IsRead);
         HasTimeToLive = success.Any(Expires) || failure.Any(Expires);
         ReadsHistory = success.Any(IsHistoryRead) || failure.Any(IsHistoryRead);
-        PutBytesMax = Math.Max(PutBytes(success), PutBytes(failure));
+        PutBytesMax = Math.Max(SumPutBytes(success), SumPutBytes(failure));
     }
 
     /// <summary>The conditions; with none, the first branch always runs.</summary>
@@ -72,15 +72,15 @@ public sealed class Transaction
         return new Transaction(Compares, Success, TrimOptionalWrites([.. Failure, .. operations]));
     }
 
-    private static Operation[] TrimOptionalWrites(Operation[] operations) => operations.Length <= OptionalWritesMax
+    private static Operation[] TrimOptionalWrites(Operation[] operations) => operations.Length <= OptionalWriteTrimThreshold
         ? operations
-        : Array.ConvertAll(operations, static operation => (operation as TransactionOperation)?.Fallback ?? operation);
+        : Array.ConvertAll(operations, static operation => (operation as TransactionOperation)?.WithoutOptionalWrites ?? operation);
 
     private static bool Expires(Operation? operation) => operation is { HasTimeToLive: true };
 
     private static bool IsHistoryRead(Operation? operation) => operation is { ReadsHistory: true };
 
-    private static long PutBytes(IReadOnlyList<Operation> operations)
+    private static long SumPutBytes(IReadOnlyList<Operation> operations)
     {
         long bytes = 0;
         for (int i = 0; i < operations.Count; i++)

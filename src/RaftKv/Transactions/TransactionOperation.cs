@@ -13,5 +13,5 @@ public sealed class TransactionOperation : Operation
     public Transaction Transaction { get; }
 
     /// <summary>The same operation without its optional writes, or null if it has none.</summary>
-    internal Operation? Fallback { get; init; }
+    internal Operation? WithoutOptionalWrites { get; init; }
 }

@@ -14,7 +14,7 @@ internal sealed class WriteSet
 {
     private const int HashedKeysMax = 1024;
 
-    private readonly SortedSet<ReadOnlyMemory<byte>> _puts = new(KeyOrder.Instance);
+    private readonly SortedSet<ReadOnlyMemory<byte>> _puts = new(KeyBytesComparer.Instance);
     private readonly KeyRangeSet _deletes = new();
 
     public static void Check(Transaction transaction)
@@ -82,14 +82,14 @@ internal sealed class WriteSet
                     set._deletes.Add(delete.Keys);
                     break;
                 case TransactionOperation nested:
-                    set.Include(Of(nested.Transaction.Success), Of(nested.Transaction.Failure));
+                    set.AddNestedBranches(Of(nested.Transaction.Success), Of(nested.Transaction.Failure));
                     break;
             }
         }
         return set;
     }
 
-    private void Include(WriteSet success, WriteSet failure)
+    private void AddNestedBranches(WriteSet success, WriteSet failure)
     {
         RequireDisjoint(success);
         RequireDisjoint(failure);
@@ -114,7 +114,7 @@ internal sealed class WriteSet
 
     private void RequireNoPut(KeyRange deleted)
     {
-        if (_puts.Count == 0 || KeyOrder.Instance.Compare(_puts.Max, deleted.Start) < 0)
+        if (_puts.Count == 0 || KeyBytesComparer.Instance.Compare(_puts.Max, deleted.Start) < 0)
             return;
         ReadOnlyMemory<byte> next = _puts.GetViewBetween(deleted.Start, _puts.Max).Min;
         ThrowIfDuplicate(next, deleted.Contains(next.Span));

@@ -22,7 +22,7 @@ internal sealed class ChangedKeysCache(long bytesMax)
         // The lock is held during the read, because a waiting thread most likely needs the same page.
         lock (_lock)
         {
-            int index = _pages.FindLastIndex(cached => cached.Start <= revision && revision < cached.End);
+            int index = _pages.FindLastIndex(cached => cached.StartRevision <= revision && revision < cached.EndRevision);
             if (index >= 0)
             {
                 _pages.Add(page = _pages[index]);
@@ -30,8 +30,8 @@ internal sealed class ChangedKeysCache(long bytesMax)
                 return false;
             }
             page = new ChangedKeysPage(
-                view, revision, _pages.Select(cached => cached.Start).Where(start => start > revision).Append(long.MaxValue).Min());
-            if (!page.IsSmall)
+                view, revision, _pages.Select(cached => cached.StartRevision).Where(start => start > revision).Append(long.MaxValue).Min());
+            if (!page.IsTooSmallToCache)
                 Add(page);
             return true;
         }

@@ -11,11 +11,11 @@ internal sealed class ChangedKeysPage
 
     // A single revision that exceeds this size is not indexed.
     private const int BytesMax = 4 * BytesTarget;
-    private const int ChangeBytes = 20;
+    private const int ChangeOverheadBytes = 20;
 
     private readonly byte[] _keys;
     private readonly (long Revision, int KeyEnd)[] _changes;
-    private readonly KeyOrderIndex? _byKey;
+    private readonly ChangesByKeyIndex? _byKey;
 
     /// <summary>Reads the keys of the revisions from <paramref name="start"/>, and stops before <paramref name="endMax"/> at the latest.</summary>
     public ChangedKeysPage(MvccReadTransaction view, long start, long endMax)
@@ -25,7 +25,7 @@ internal sealed class ChangedKeysPage
         long end = Math.Min(endMax, view.Revision + 1);
         view.VisitChanges(start, (revision, _, key) =>
         {
-            long bytes = keys.WrittenCount + ((long)changes.Count * ChangeBytes);
+            long bytes = keys.WrittenCount + ((long)changes.Count * ChangeOverheadBytes);
             if (revision >= end || bytes >= BytesMax || (bytes >= BytesTarget && revision != changes[^1].Revision))
             {
                 end = Math.Min(end, revision);
@@ -37,19 +37,19 @@ internal sealed class ChangedKeysPage
         });
         _changes = [.. changes.TakeWhile(change => change.Revision < end)];
         _keys = keys.WrittenSpan[..(_changes.Length == 0 ? 0 : _changes[^1].KeyEnd)].ToArray();
-        _byKey = end > start ? new KeyOrderIndex(_changes.Length, KeyAt) : null;
-        (Start, End) = (start, Math.Max(end, start + 1));
+        _byKey = end > start ? new ChangesByKeyIndex(_changes.Length, KeyAt) : null;
+        (StartRevision, EndRevision) = (start, Math.Max(end, start + 1));
     }
 
-    public long Start { get; }
+    public long StartRevision { get; }
 
     /// <summary>The revision after the last one.</summary>
-    public long End { get; }
+    public long EndRevision { get; }
 
-    public long Bytes => 256 + _keys.Length + ((long)_changes.Length * ChangeBytes);
+    public long Bytes => 256 + _keys.Length + ((long)_changes.Length * ChangeOverheadBytes);
 
     /// <summary>Whether the page is so small that rereading it costs less than caching it.</summary>
-    public bool IsSmall => _byKey is not null && _changes.Length < 256 && Bytes < BytesTarget;
+    public bool IsTooSmallToCache => _byKey is not null && _changes.Length < 256 && Bytes < BytesTarget;
 
     /// <summary>Returns the revisions that changed keys in a range, ascending. Returns null if there are many, or if the page has no index.</summary>
     public IEnumerable<long>? RevisionsOf(KeyRange keys) => _byKey?.Find(keys)?.Select(index => _changes[index].Revision).Distinct();

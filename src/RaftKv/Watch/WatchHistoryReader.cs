@@ -3,7 +3,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Watch;
 
-/// <summary>Reads one batch from the history, for a watch that lags behind the shared <see cref="ChangeWindow"/>.</summary>
+/// <summary>Reads one batch from the history, for a watch that lags behind the shared <see cref="RecentChangeWindow"/>.</summary>
 /// <param name="view">A read view of the store.</param>
 /// <param name="watcher">The watch. Its position is not advanced.</param>
 /// <param name="revisionBytesMax">The memory limit for the watch's changes of one revision.</param>
@@ -15,13 +15,13 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
     /// <summary>The number of history scans. Lookups of a single revision are not counted.</summary>
     public int ScanCount { get; private set; }
 
-    /// <param name="pages">A shared index of the revisions that match the watch. Null if no other watch would use it.</param>
+    /// <param name="changedKeysCache">A shared index of the revisions that match the watch. Null if no other watch would use it.</param>
     /// <exception cref="CompactedException">The watch's next revision was compacted, or is too large.</exception>
-    public WatchBatch Read(ChangedKeysCache? pages)
+    public WatchBatch Read(ChangedKeysCache? changedKeysCache)
     {
         if (watcher.NextRevision < view.CompactedRevision)
             throw new CompactedException(watcher.NextRevision, view.CompactedRevision);
-        long next = pages is not null && watcher.NextRevision <= view.Revision && ReadIndexed(pages) is { } end ? end : Scan();
+        long next = changedKeysCache is not null && watcher.NextRevision <= view.Revision && ReadIndexed(changedKeysCache) is { } end ? end : Scan();
         return new WatchBatch { Revision = next - 1, Events = _events };
     }
 
@@ -32,12 +32,12 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
     }
 
     // Reads only the revisions that the index lists for the watch, and returns the next revision. Returns null if a scan would be as fast.
-    private long? ReadIndexed(ChangedKeysCache pages)
+    private long? ReadIndexed(ChangedKeysCache changedKeysCache)
     {
-        ScanCount += pages.GetOrRead(view, watcher.NextRevision, out ChangedKeysPage page) ? 1 : 0;
+        ScanCount += changedKeysCache.GetOrRead(view, watcher.NextRevision, out ChangedKeysPage page) ? 1 : 0;
         if (page.RevisionsOf(watcher.Keys) is not { } revisions)
             return null;
-        long end = Math.Min(page.End, view.Revision + 1);
+        long end = Math.Min(page.EndRevision, view.Revision + 1);
         foreach (long revision in revisions.Where(revision => revision >= watcher.NextRevision && revision < end))
         {
             if (_bytes >= watcher.Options.BatchBytesMax || Read(revision, changesMax: 1) == revision)
@@ -52,15 +52,15 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
         ChangeBatch batch = view.ReadChanges(new ChangeQuery
         {
             FromRevision = from,
-            Key = Queries.Start(watcher.Keys),
-            RangeEnd = Queries.End(watcher.Keys),
+            Key = MvccQueries.EncodeStart(watcher.Keys),
+            RangeEnd = MvccQueries.EncodeEnd(watcher.Keys),
             WithPrevious = watcher.Options.IncludePrevious,
             BytesMax = watcher.Options.BatchBytesMax,
             ChangesMax = changesMax,
             RevisionBytesMax = revisionBytesMax,
         });
         if (batch.IsNextTooLarge && batch.NextRevision == watcher.NextRevision)
-            throw CompactedException.TooLarge(watcher.NextRevision, revisionBytesMax);
+            throw CompactedException.ForOversizedRevision(watcher.NextRevision, revisionBytesMax);
         _events.AddRange(batch.Changes.Select(WatchEvent.Of).Where(watcher.Accepts));
         _bytes += batch.Changes.Sum(change => (long)change.Current.Key.Length + change.Current.Value.Length + (change.Previous?.Value.Length ?? 0));
         return batch.NextRevision;

@@ -23,17 +23,17 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
 
     private readonly Lock _lock = new();
     private readonly WatchIndex _index = new();
-    private readonly ChangeWindow _window = new(memory.WatchCacheBytes);
+    private readonly RecentChangeWindow _window = new(memory.WatchCacheBytes);
     private readonly HashSet<WatchSet> _sets = [];
     private int _watchCount;
-    private WatchCoverage _coverage = WatchCoverage.None;
+    private WatchedKeyCoverage _coverage = WatchedKeyCoverage.None;
     private bool _isFollowing;
     private MvccStore? _store;
-    private ChangedKeysCache? _pages;
+    private ChangedKeysCache? _changedKeysCache;
     private long _readCount;
 
     // The oldest revision to which the cache of recent changes can be extended. Older changes would exceed its size limit.
-    private long _oldestCacheable;
+    private long _oldestCacheableRevision;
 
     /// <summary>The number of active watches.</summary>
     public int WatchCount => Volatile.Read(ref _watchCount);
@@ -45,19 +45,19 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private long SharedRevisionBytesMax => Math.Max(memory.WatchCacheBytes, 4 * ReadBytesMax);
 
     /// <summary>Called when the store was replaced by one at the given revision. Discards the window, which describes the old store.</summary>
-    public void Restart(long revision)
+    public void OnStoreReplaced(long revision)
     {
         lock (_lock)
-            ResetWindow(Math.Min(_window.End, revision + 1));
+            ResetWindow(Math.Min(_window.EndRevision, revision + 1));
     }
 
-    public void Open(WatchSet set)
+    public void AddSet(WatchSet set)
     {
         lock (_lock)
             _sets.Add(set);
     }
 
-    public void Close(WatchSet set)
+    public void RemoveSet(WatchSet set)
     {
         lock (_lock)
             _sets.Remove(set);
@@ -80,7 +80,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         lock (_lock)
         {
             _watchCount++;
-            _coverage = _coverage.Including(watcher);
+            _coverage = _coverage.ExpandToCover(watcher);
         }
     }
 
@@ -104,11 +104,11 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     }
 
     /// <summary>Wakes all waiting watches, so that each attempts a read and gets the store's error.</summary>
-    public void Interrupt()
+    public void WakeAll()
     {
         List<Watcher> woken = [];
         lock (_lock)
-            _index.TakeAll(_window.End, woken);
+            _index.TakeAll(_window.EndRevision, woken);
         foreach (Watcher watcher in woken)
             watcher.Wake();
     }
@@ -119,8 +119,8 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         {
             if (--_watchCount > 0)
                 return;
-            ResetWindow(_window.End);
-            (_coverage, _pages) = (WatchCoverage.None, null);
+            ResetWindow(_window.EndRevision);
+            (_coverage, _changedKeysCache) = (WatchedKeyCoverage.None, null);
         }
     }
 
@@ -131,7 +131,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     public async Task<Exception?> WaitForChangesAsync(Watcher watcher, CancellationToken cancellationToken)
     {
         watcher.WakeSignal = new TaskCompletionSource(waiterOptions);
-        if (TryWait(watcher))
+        if (TryStartWaiting(watcher))
         {
             try
             {
@@ -149,7 +149,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     /// Registers a watch to be woken when it may have changes. <see cref="Watcher.NextRevision"/> is advanced past revisions that do not match it.
     /// </summary>
     /// <returns>Whether the watch is now waiting. False if it may already have changes, the store is closed, or the member is a witness.</returns>
-    public bool TryWait(Watcher watcher)
+    public bool TryStartWaiting(Watcher watcher)
     {
         bool startsFollowing;
         bool isWaiting;
@@ -159,9 +159,9 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
                 return false;
             startsFollowing = !_isFollowing;
             _isFollowing = true;
-            if (startsFollowing && _window.End <= signal.Revision)
+            if (startsFollowing && _window.EndRevision <= signal.Revision)
                 ResetWindow(signal.Revision + 1);
-            isWaiting = watcher.NextRevision >= _window.End;
+            isWaiting = watcher.NextRevision >= _window.EndRevision;
             if (isWaiting)
                 _index.Add(watcher);
         }
@@ -194,7 +194,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         lock (_lock)
         {
-            long end = _isFollowing ? _window.End : signal.Revision + 1;
+            long end = _isFollowing ? _window.EndRevision : signal.Revision + 1;
             return watchers.Any(watcher => watcher.ListNode.List is null || watcher.NextRevision > end) ? 0 : end - 1;
         }
     }
@@ -215,29 +215,29 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private bool IsBehind(MvccStore store)
     {
         lock (_lock)
-            return _isFollowing && _window.End <= store.Revision;
+            return _isFollowing && _window.EndRevision <= store.Revision;
     }
 
-    private WatchBatch ReadStore(Watcher watcher) => reader.Use(store =>
+    private WatchBatch ReadStore(Watcher watcher) => reader.WithStore(store =>
     {
         // A new watch is rejected for a compacted revision, even if the window still has it. A running watch may use the window, so that it misses
         // nothing. A new watch also bypasses the window at the compacted revision itself, whose previous values were discarded.
         bool isCompacted = !watcher.HasStarted && watcher.NextRevision <= store.CompactedRevision;
-        ChangedKeysCache? pages;
+        ChangedKeysCache? changedKeysCache;
         lock (_lock)
         {
             ResetIfReplaced(store);
-            if (watcher.NextRevision < _window.Start)
+            if (watcher.NextRevision < _window.StartRevision)
                 ExtendWindowBack(store, watcher.NextRevision);
             if (!isCompacted && _window.Collect(watcher) is { } batch)
                 return batch;
-            pages = _watchCount > 1 && memory.WatchCacheBytes >= ChangedKeysPage.BytesTarget
-                ? _pages ??= new ChangedKeysCache(memory.WatchCacheBytes)
+            changedKeysCache = _watchCount > 1 && memory.WatchCacheBytes >= ChangedKeysPage.BytesTarget
+                ? _changedKeysCache ??= new ChangedKeysCache(memory.WatchCacheBytes)
                 : null;
         }
         using MvccReadTransaction view = store.BeginRead();
         WatchHistoryReader historyReader = new(view, watcher, memory.AnswerBytes);
-        WatchBatch changes = historyReader.Read(pages);
+        WatchBatch changes = historyReader.Read(changedKeysCache);
         Interlocked.Add(ref _readCount, historyReader.ScanCount);
         return changes;
     });
@@ -249,16 +249,16 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         bool keepsRunning = true;
         while (keepsRunning)
         {
-            long restarts = signal.Restarts;
+            long storeGeneration = signal.StoreGeneration;
             long end;
             lock (_lock)
-                end = _window.End;
-            bool isClosed = await signal.WaitForRevisionAsync(end, restarts, default).ConfigureAwait(false) is not null;
+                end = _window.EndRevision;
+            bool isClosed = await signal.WaitForRevisionAsync(end, storeGeneration, default).ConfigureAwait(false) is not null;
             keepsRunning = !isClosed && await TryAdvanceAsync(woken).ConfigureAwait(false);
             lock (_lock)
             {
                 if (!keepsRunning)
-                    _index.TakeAll(_window.End, woken);
+                    _index.TakeAll(_window.EndRevision, woken);
                 keepsRunning &= _watchCount > 0;
                 _isFollowing = keepsRunning;
             }
@@ -272,11 +272,11 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         try
         {
-            return reader.Use(store => TryAdvance(store, woken));
+            return reader.WithStore(store => TryAdvance(store, woken));
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
-            return await signal.PauseAsync(RepairRetryDelay, time).ConfigureAwait(false) is null;
+            return await signal.DelayAsync(RepairRetryDelay, time).ConfigureAwait(false) is null;
         }
         catch (Exception)
         {
@@ -292,10 +292,10 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             ResetIfReplaced(store);
             if (_watchCount == 0)
                 return true;
-            ChangeBatch changes = Read(store, _coverage.QueryFrom(_window.End, ReadBytesMax, SharedRevisionBytesMax));
+            ChangeBatch changes = Read(store, _coverage.QueryFrom(_window.EndRevision, ReadBytesMax, SharedRevisionBytesMax));
             if (changes.Status == RevisionStatus.Compacted)
                 return false;
-            if (changes.NextRevision > _window.End)
+            if (changes.NextRevision > _window.EndRevision)
                 _index.TakeProgressWatchers(woken);
             foreach (WatchEvent change in _window.Append(changes, _coverage))
                 _index.TakeMatching(change, woken);
@@ -308,7 +308,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     // Skips a revision that is too large for the window. Only its keys are read, to wake the matching watches, which then read it themselves.
     private void SkipLargeRevision(MvccStore store, List<Watcher> woken)
     {
-        long largeRevision = _window.End;
+        long largeRevision = _window.EndRevision;
         using MvccReadTransaction view = store.BeginRead();
         if (largeRevision < view.CompactedRevision)
             return;
@@ -327,26 +327,26 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         if (_store != store)
         {
-            ResetWindow(Math.Min(_window.End, store.Revision + 1));
-            (_store, _pages) = (store, null);
+            ResetWindow(Math.Min(_window.EndRevision, store.Revision + 1));
+            (_store, _changedKeysCache) = (store, null);
         }
     }
 
     private void ResetWindow(long end)
     {
-        _window.Restart(end);
-        _oldestCacheable = 0;
+        _window.Reset(end);
+        _oldestCacheableRevision = 0;
     }
 
     // Extends the window backward for a lagging watch. Many watches often resume together from about the same revision, as after a restart.
     private void ExtendWindowBack(MvccStore store, long from)
     {
-        bool isShared = _watchCount > 1 && _window.BytesLeft > memory.WatchCacheBytes / 2;
-        if (!isShared || from < _oldestCacheable || from < store.CompactedRevision)
+        bool isWorthCaching = _watchCount > 1 && _window.BytesLeft > memory.WatchCacheBytes / 2;
+        if (!isWorthCaching || from < _oldestCacheableRevision || from < store.CompactedRevision)
             return;
         ChangeBatch changes = Read(store, _coverage.QueryFrom(from, _window.BytesLeft, SharedRevisionBytesMax));
         if (!_window.TryPrepend(changes, from, _coverage))
-            _oldestCacheable = changes.NextRevision + (changes.IsNextTooLarge ? 1 : 0);
+            _oldestCacheableRevision = changes.NextRevision + (changes.IsNextTooLarge ? 1 : 0);
     }
 
     private ChangeBatch Read(MvccStore store, ChangeQuery query)

@@ -7,21 +7,21 @@ namespace RaftKv.Watch;
 internal sealed class WatchIndex
 {
     private readonly Dictionary<WatchRangeKey, WatcherGroup> _groups = [];
-    private readonly RangeTree _ranges = new();
+    private readonly WatchIntervalTree _ranges = new();
     private readonly List<WatcherGroup> _matches = [];
 
     // The watches that report progress. Every revision wakes them.
     private readonly LinkedList<Watcher> _progressWatchers = new();
 
-    /// <inheritdoc cref="RangeTree.VisitedNodes"/>
-    public long VisitedNodes => _ranges.VisitedNodes;
+    /// <inheritdoc cref="WatchIntervalTree.VisitedNodeCount"/>
+    public long VisitedNodeCount => _ranges.VisitedNodeCount;
 
     public void Add(Watcher watcher)
     {
         if (watcher.Options.ReportsProgress)
             _progressWatchers.AddLast(watcher.ListNode);
         else
-            GroupOf(watcher).Watchers.AddLast(watcher.ListNode);
+            GetOrAddGroup(watcher).Watchers.AddLast(watcher.ListNode);
     }
 
     /// <summary>Removes a watch, if it is in the index.</summary>
@@ -37,8 +37,8 @@ internal sealed class WatchIndex
     /// <summary>Removes the watches that a change matches, and advances each to the change's revision.</summary>
     public void TakeMatching(WatchEvent change, List<Watcher> taken)
     {
-        if (_groups.TryGetValue(WatchRangeKey.Of(change.Key), out WatcherGroup? single))
-            _matches.Add(single);
+        if (_groups.TryGetValue(WatchRangeKey.Of(change.Key), out WatcherGroup? singleKeyGroup))
+            _matches.Add(singleKeyGroup);
         _ranges.Find(change.Key.Span, _matches);
         foreach (WatcherGroup group in _matches)
             TakeMatching(group, change, taken);
@@ -82,7 +82,7 @@ internal sealed class WatchIndex
         }
     }
 
-    private WatcherGroup GroupOf(Watcher watcher)
+    private WatcherGroup GetOrAddGroup(Watcher watcher)
     {
         WatchRangeKey rangeKey = watcher.RangeKey;
         if (_groups.TryGetValue(rangeKey, out WatcherGroup? existing))

@@ -15,7 +15,7 @@ namespace RaftKv.Watch;
 public sealed class WatchSet : IDisposable
 {
     private readonly WatchHub _hub;
-    private readonly RequestRules _rules;
+    private readonly StoreRequestValidator _rules;
     private readonly RevisionSignal _signal;
     private readonly TimeProvider _time;
     private readonly TaskCreationOptions _waiterOptions;
@@ -27,10 +27,10 @@ public sealed class WatchSet : IDisposable
     private TaskCompletionSource? _changeSignal;
     private bool _isDisposed;
 
-    internal WatchSet(WatchHub hub, RequestRules rules, RevisionSignal signal, TimeProvider time, TaskCreationOptions waiterOptions)
+    internal WatchSet(WatchHub hub, StoreRequestValidator rules, RevisionSignal signal, TimeProvider time, TaskCreationOptions waiterOptions)
     {
         (_hub, _rules, _signal, _time, _waiterOptions) = (hub, rules, signal, time, waiterOptions);
-        hub.Open(this);
+        hub.AddSet(this);
     }
 
     /// <summary>Adds a watch.</summary>
@@ -42,9 +42,13 @@ public sealed class WatchSet : IDisposable
     public void Add(long id, KeyRange range, WatchOptions? options = null)
     {
         _rules.CheckRange(range);
-        WatchOptions watch = options ?? WatchOptions.Default;
-        RequestRules.CheckBatchBytes(watch.BatchBytesMax);
-        Watcher watcher = new(range, watch, watch.FromRevision == 0 ? _signal.Revision + 1 : watch.FromRevision) { Set = this, Id = id };
+        WatchOptions watchOptions = options ?? WatchOptions.Default;
+        StoreRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
+        Watcher watcher = new(range, watchOptions, watchOptions.FromRevision == 0 ? _signal.Revision + 1 : watchOptions.FromRevision)
+        {
+            OwnerSet = this,
+            Id = id,
+        };
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
@@ -100,7 +104,7 @@ public sealed class WatchSet : IDisposable
     public void PutBack(WatchNews news)
     {
         ArgumentNullException.ThrowIfNull(news);
-        if (news.Source is not ({ } watcher, long from) || watcher.Set != this)
+        if (news.Source is not ({ } watcher, long from) || watcher.OwnerSet != this)
             throw new ArgumentException("The specified changes do not belong to a watch in this set.", nameof(news));
         if (_hub.Rewind(watcher, from))
             Wake(watcher);
@@ -119,7 +123,7 @@ public sealed class WatchSet : IDisposable
     /// <summary>Removes all watches.</summary>
     public void Dispose()
     {
-        _hub.Close(this);
+        _hub.RemoveSet(this);
         lock (_lock)
         {
             _isDisposed = true;
@@ -193,13 +197,13 @@ public sealed class WatchSet : IDisposable
     // Retries a watch while the member's state is being rebuilt. The watch resumes at the same revision.
     private async Task WakeLaterAsync(Watcher watcher)
     {
-        await _signal.PauseAsync(WatchHub.RepairRetryDelay, _time).ConfigureAwait(false);
+        await _signal.DelayAsync(WatchHub.RepairRetryDelay, _time).ConfigureAwait(false);
         Wake(watcher);
     }
 
     private void Rearm(Watcher watcher)
     {
-        if (!_hub.TryWait(watcher))
+        if (!_hub.TryStartWaiting(watcher))
             Wake(watcher);
         // Another thread may have removed the watch meanwhile.
         if (watcher.IsRemoved)

@@ -31,7 +31,7 @@ internal sealed class Watcher
     public bool HasStarted { get; set; }
 
     /// <summary>The set to notify when the watch may have changes. Null for a standalone watch.</summary>
-    public WatchSet? Set { get; init; }
+    public WatchSet? OwnerSet { get; init; }
 
     /// <summary>The watch's ID in its set.</summary>
     public long Id { get; init; }
@@ -52,10 +52,10 @@ internal sealed class Watcher
     /// <summary>Notifies the consumer that the watch may have changes.</summary>
     public void Wake()
     {
-        if (Set is null)
+        if (OwnerSet is null)
             WakeSignal!.TrySetResult();
         else
-            Set.Wake(this);
+            OwnerSet.Wake(this);
     }
 
     /// <summary>Whether both watches get identical batches when they read from the same revision.</summary>

@@ -49,7 +49,8 @@ public sealed class CrashedConsumerTests(Homes homes)
     private static async Task AddCrashedAsync(IKeyValueStore store, string name)
     {
         long lease = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
-        foreach (string key in (string[])[$"{name}/takers/{lease:x}", new QueueKeys(name).Waiting.KeyText(ItemId.Create((ulong)lease, due: null))])
+        foreach (string key in (string[])[$"{name}/takers/{lease:x}", new QueueKeys(name).WaitingProcesses.KeyText(
+            QueueItemId.Create((ulong)lease, due: null))])
             await store.PutAsync(key, "", new PutOptions { Lease = lease });
     }
 }

@@ -18,7 +18,7 @@ internal static class TestClient
         RaftKvClientOptions options = Options(endPoints);
         // The HTTP handler measures this timeout on the real clock.
         options.ConnectTimeout = Until.WaitLimit;
-        return new RaftKvClient(options, channels: null, time, metrics: null);
+        return new RaftKvClient(options, channelFactory: null, time, metrics: null);
     }
 
     public static RaftKvClientOptions Options(string endPoints) =>

@@ -103,7 +103,7 @@ public sealed class MisplacedSecretTests
         // LogReplay skips an entry that fails with an RpcException.
         RpcException rejected = Assert.Throws<RpcException>(() => StoreRecovery.Found(options, [], load =>
         {
-            Takeover.UserReplay.TryRun(load, LogPosition.Zero, request);
+            Takeover.AuthChangeReplayer.TryApply(load, LogPosition.Zero, request);
             return default;
         }));
 

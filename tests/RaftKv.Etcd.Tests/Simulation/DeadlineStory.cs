@@ -13,8 +13,8 @@ using RaftKv.Raft;
 namespace RaftKv.Etcd.Tests.Simulation;
 
 /// <summary>
-/// Sends puts to <see cref="DirectCalls"/> in random pieces, in virtual time, with timers that fire late. A put must be served if and only if it is
-/// complete before its <c>grpc-timeout</c>, and every put must get a response.
+/// Sends puts to <see cref="GrpcFastPathMiddleware"/> in random pieces, in virtual time, with timers that fire late. A put must be served if and only
+/// if it is complete before its <c>grpc-timeout</c>, and every put must get a response.
 /// </summary>
 internal sealed class DeadlineStory(ulong seed)
 {
@@ -34,7 +34,7 @@ internal sealed class DeadlineStory(ulong seed)
         await using ServiceProvider services = new ServiceCollection()
             .AddSingleton(store).AddSingleton<TimeProvider>(_time).AddLogging().AddMetrics().AddEtcdApi().BuildServiceProvider();
         services.GetRequiredService<EtcdMetrics>().Calls.RegisterMethod(Path, "unary");
-        DirectCalls calls = services.GetRequiredService<DirectCalls>();
+        GrpcFastPathMiddleware calls = services.GetRequiredService<GrpcFastPathMiddleware>();
         calls.Add<Wire.PutRequest, Wire.PutResponse>(Path, (_, _) =>
         {
             _isServed = true;
@@ -48,7 +48,7 @@ internal sealed class DeadlineStory(ulong seed)
         return null;
     }
 
-    private async Task<string?> PutAsync(DirectCalls calls)
+    private async Task<string?> PutAsync(GrpcFastPathMiddleware calls)
     {
         // The server continues inside each write and each timer, so the seed alone decides the order.
         Pipe body = new(new PipeOptions(readerScheduler: PipeScheduler.Inline, useSynchronizationContext: false));

@@ -63,8 +63,9 @@ public sealed class HungJobTests
         string replica = $"{Environment.MachineName}/{Environment.ProcessId}";
         Assert.Equal((true, new RunningJob(fleet.Attempts[0].FencingToken, replica, First, TimeSpan.FromHours(9), null)), (hung.IsHung, hung.Run));
 
-        Assert.Equal(JobChangeOutcome.Refused, fleet.Await(fleet.Operations.CancelRunAsync("report", hung.Run!.FencingToken - 1, default)).Outcome);
-        Assert.Equal(JobChangeOutcome.Done, fleet.Await(fleet.Operations.CancelRunAsync("report", hung.Run.FencingToken, default)).Outcome);
+        Assert.Equal(
+            JobOperationOutcome.Refused, fleet.Await(fleet.Operations.CancelRunAsync("report", hung.Run!.FencingToken - 1, default)).Outcome);
+        Assert.Equal(JobOperationOutcome.Done, fleet.Await(fleet.Operations.CancelRunAsync("report", hung.Run.FencingToken, default)).Outcome);
 
         Assert.Equal(Enumerable.Range(0, 10).Select(static hours => First.AddHours(hours)), fleet.ListCompleted());
         Assert.Equal((HealthStatus.Healthy, members), (fleet.Check(0).Status, fleet.Status.Replicas));
@@ -100,7 +101,7 @@ public sealed class HungJobTests
         fleet.Clock.Advance(TimeSpan.FromSeconds(1));
         await Until.True(() => !fleet.Attempts.IsEmpty, "the run has started");
 
-        await new JobOperations(fleet.Store, fleet.Clock).CancelRunAsync("report", null, default);
+        await new JobAdministrator(fleet.Store, fleet.Clock).CancelRunAsync("report", null, default);
 
         await fleet.UntilCompletedAsync(fleet.Clock.GetUtcNow());
         Assert.NotEqual($"{fleet.Attempts.First().FencingToken}", (await fleet.Store.GetAsync($"done/{fleet.Clock.GetUtcNow():O}"))!.ValueText);

@@ -113,7 +113,7 @@ internal sealed class JobFleet : IAsyncDisposable
     public Task UntilCompletedAsync(DateTimeOffset due) => UntilAsync(state => state.LastRun?.DueTime == due, $"{due:O} is completed");
 
     public Task UntilAsync(Func<JobState, bool> condition, string what) =>
-        Until.True(async () => await Store.GetAsync(StateKey) is { } stored && condition(JobState.Read(stored)), what);
+        Until.True(async () => await Store.GetAsync(StateKey) is { } stored && condition(JobState.Deserialize(stored)), what);
 
     public async Task<HealthReportEntry> CheckAsync(int replica) =>
         (await this[replica].Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["raftkv-job-report"];

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using RaftKv.Hosting.Jobs;
-using static RaftKv.Hosting.Jobs.JobChangeOutcome;
+using static RaftKv.Hosting.Jobs.JobOperationOutcome;
 using static RaftKv.Hosting.Tests.Jobs.JobFleet;
 
 namespace RaftKv.Hosting.Tests.Jobs;
@@ -12,7 +12,7 @@ public sealed class JobOperationTests : IDisposable
 
     private readonly SimulatedJobFleet _fleet = new(members: 2);
 
-    private JobOperations Jobs => _fleet.Operations;
+    private JobAdministrator Jobs => _fleet.Operations;
 
     [Theory]
     [InlineData(MissedRuns.RunOnce, 1)]
@@ -97,7 +97,7 @@ public sealed class JobOperationTests : IDisposable
         Expect(Done, Jobs.RemoveAsync);
 
         Expect(NotFound, Jobs.PauseAsync);
-        Assert.Equal(0, _fleet.Await(_fleet.Store.CountAsync(KeyRange.Prefix(JobKeys.Root)).AsTask()));
+        Assert.Equal(0, _fleet.Await(_fleet.Store.CountAsync(KeyRange.Prefix(JobKeys.RootPrefix)).AsTask()));
     }
 
     [Fact]
@@ -126,7 +126,7 @@ public sealed class JobOperationTests : IDisposable
 
     public void Dispose() => _fleet.Dispose();
 
-    private Task<JobChange> CancelAsync(string name, CancellationToken token) => Jobs.CancelRunAsync(name, null, token);
+    private Task<JobOperationResult> CancelAsync(string name, CancellationToken token) => Jobs.CancelRunAsync(name, null, token);
 
     private void StartRun()
     {
@@ -135,10 +135,10 @@ public sealed class JobOperationTests : IDisposable
         _fleet.Run(seconds: 2);
     }
 
-    private void Expect(JobChangeOutcome outcome, Func<string, CancellationToken, Task<JobChange>> operation)
+    private void Expect(JobOperationOutcome outcome, Func<string, CancellationToken, Task<JobOperationResult>> operation)
     {
-        JobChange change = _fleet.Await(operation("report", default));
-        Assert.Equal((outcome, null), (change.Outcome, change.Notice));
+        JobOperationResult change = _fleet.Await(operation("report", default));
+        Assert.Equal((outcome, null), (change.Outcome, change.Warning));
         _fleet.Run(seconds: 1);
     }
 }

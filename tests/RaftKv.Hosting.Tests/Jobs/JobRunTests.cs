@@ -214,8 +214,8 @@ public sealed class JobRunTests
         await fleet.RunAtAsync(First);
         await fleet.DeployAsync();
         await fleet.RunAtAsync(First.AddDays(1));
-        JobOperations operations = new(client, fleet.Clock);
-        await Until.True(async () => (await operations.RunNowAsync("report", default)).Outcome == JobChangeOutcome.Done, "a run is requested");
+        JobAdministrator operations = new(client, fleet.Clock);
+        await Until.True(async () => (await operations.RunNowAsync("report", default)).Outcome == JobOperationOutcome.Done, "a run is requested");
         await fleet.UntilCompletedAsync(First.AddDays(1).AddMilliseconds(1));
         await fleet.StopAsync();
 

@@ -63,16 +63,16 @@ public sealed class JobScheduleTests
     public void The_latest_missed_time_is_correct_around_a_daylight_saving_change(string cron, string zone, string start)
     {
         JobSchedule schedule = Create(new ScheduleDefinition { Cron = cron, TimeZone = zone });
-        List<DateTimeOffset> all = [schedule.Next(Time(start))!.Value];
+        List<DateTimeOffset> all = [schedule.NextDue(Time(start))!.Value];
         while (all[^1] < Time(start).AddDays(5))
-            all.Add(schedule.Next(all[^1])!.Value);
+            all.Add(schedule.NextDue(all[^1])!.Value);
         SplittableRandom random = new(1);
 
         for (int round = 0; round < 500; round++)
         {
             DateTimeOffset after = Time(start).AddTicks(random.Next(2 * TimeSpan.TicksPerDay));
             DateTimeOffset until = after.AddTicks(random.Next(2 * TimeSpan.TicksPerDay));
-            Assert.Equal(all.Cast<DateTimeOffset?>().LastOrDefault(due => due > after && due <= until), schedule.Last(after, until));
+            Assert.Equal(all.Cast<DateTimeOffset?>().LastOrDefault(due => due > after && due <= until), schedule.LastDue(after, until));
         }
     }
 
@@ -106,10 +106,10 @@ public sealed class JobScheduleTests
         JobState state = Read(Version1);
 
         Assert.Equal((Time("2031-01-04 01:00"), 2, "IOException: No printer."), (state.Pending, state.Failures, state.LastFailure?.Error));
-        Assert.Equal(Time("2031-01-05 01:00"), state.FindNext(Create(state.Schedule)));
+        Assert.Equal(Time("2031-01-05 01:00"), state.FindNextDue(Create(state.Schedule)));
         Assert.Equal(new TimeSpan(1, 0, 5, 0), Read(Version1Interval).Schedule.Interval);
         Assert.All(
-            [Version1, Version1Interval], static text => Assert.Equal(text.ReplaceLineEndings(""), Encoding.UTF8.GetString(Read(text).Write())));
+            [Version1, Version1Interval], static text => Assert.Equal(text.ReplaceLineEndings(""), Encoding.UTF8.GetString(Read(text).Serialize())));
     }
 
     [Theory]
@@ -128,7 +128,7 @@ public sealed class JobScheduleTests
         return schedule;
     }
 
-    private static JobState Read(string text) => JobState.Read(new KeyValue
+    private static JobState Read(string text) => JobState.Deserialize(new KeyValue
     {
         Key = Encoding.UTF8.GetBytes(StateKey), Value = Encoding.UTF8.GetBytes(text), CreateRevision = 2, ModRevision = 2, Version = 1,
     });

@@ -31,7 +31,7 @@ internal sealed class SimulatedJobFleet : IDisposable
             Seed = 1,
             Members = members,
             Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
-            OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, StateLedger.StoreOptions, wakesWatchesInline: true),
+            OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         });
         _cluster.RunUntil(() => _cluster.Nodes.All(static node => node.Requests?.Status.ActiveFormat == node.ProcessFormats.Max));
         _stores = [.. _cluster.Nodes.Select(static node => KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, new()))];
@@ -59,7 +59,7 @@ internal sealed class SimulatedJobFleet : IDisposable
     /// <summary>Begins the shutdown of replicas that start from now on.</summary>
     public CancellationToken Draining { get; set; }
 
-    public JobOperations Operations => new(Store, new WallClock(this, 0));
+    public JobAdministrator Operations => new(Store, new WallClock(this, 0));
 
     public JobStatus Status => Assert.Single(Await(Operations.ListAsync(null, default)).Jobs);
 
@@ -138,7 +138,7 @@ internal sealed class SimulatedJobFleet : IDisposable
 
     public HealthCheckResult Check(int replica)
     {
-        JobCheck check = new(_replicas[replica]!.Scheduler);
+        JobHealthCheck check = new(_replicas[replica]!.Scheduler);
         return Await(check.CheckHealthAsync(new() { Registration = new HealthCheckRegistration("job", check, HealthStatus.Degraded, null) }));
     }
 

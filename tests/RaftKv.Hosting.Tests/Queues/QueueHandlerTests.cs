@@ -197,7 +197,8 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         await Until.True(() => attempts.Count == 6, "each item has had two attempts");
         Assert.All(attempts, one => Assert.Equal(
             ("process traced", ActivityKind.Consumer, request.TraceId, one.Span.ParentSpanId, one.Id),
-            (one.Span.DisplayName, one.Span.Kind, one.Span.TraceId, one.Span.Links.Single().Context.SpanId, one.Span.GetTagItem(QueueTraces.IdTag))));
+            (one.Span.DisplayName, one.Span.Kind, one.Span.TraceId, one.Span.Links.Single()
+                .Context.SpanId, one.Span.GetTagItem(QueueTracing.IdTag))));
         // Tracing does not lower the number of items that fit in a transaction.
         IEnumerable<int> many = Enumerable.Range(0, 128);
         await Store.TransactAsync(
@@ -221,7 +222,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
     [Fact]
     public void The_backoff_doubles_up_to_its_limit() => Assert.Equal(
         [1, 2, 4, 256, 300, 300],
-        ((int[])[1, 2, 3, 9, 10, int.MaxValue]).Select(attempt => new QueueHandlerOptions().DelayAfter(attempt).TotalSeconds));
+        ((int[])[1, 2, 3, 9, 10, int.MaxValue]).Select(attempt => new QueueHandlerOptions().DelayAfterFailure(attempt).TotalSeconds));
 
     [Fact]
     public void An_invalid_option_or_a_second_handler_is_refused_at_registration()

@@ -62,7 +62,7 @@ internal static class AllSettings
         _ => throw new NotSupportedException($"{key} is a {type.Name}. Add the spellings of that type."),
     };
 
-    private static Kind KindOf(Flag flag) => flag.Kind switch
+    private static Kind KindOf(FlagDefinition flag) => flag.Kind switch
     {
         FlagKind.Text when flag.Name.EndsWith("-dir", StringComparison.Ordinal) || flag.Name.EndsWith("-folder", StringComparison.Ordinal) =>
             Kind.Folder,
@@ -83,7 +83,7 @@ internal static class AllSettings
         RaftKvOptions options = new() { NodeId = key == nameof(RaftKvOptions.NodeId) ? 0 : 1 };
         IConfiguration configuration = Sources.With(source, $"RaftKv:{key}", text);
         OptionsReader.Read(configuration.GetSection("RaftKv"), options, static _ => false, configuration);
-        return (ValueOf(options, key), string.Join('\n', new StoreSetup(options, Path.GetFullPath("/absent"), "host").FindErrors()));
+        return (ValueOf(options, key), string.Join('\n', new StoreOptionsConverter(options, Path.GetFullPath("/absent"), "host").FindErrors()));
     }
 
     private static IEnumerable<Setting> Bound<T>(Func<T, IEnumerable<string>> mistakes) => Options(typeof(T))
@@ -122,21 +122,21 @@ internal static class AllSettings
         if (source is "YAML" or "JSON")
             File.WriteAllText(file, source == "JSON" ? $"{{\"{name}\": {Sources.Literal(text)}}}" : $"{name}: {Yaml(text)}");
         string[] arguments = source switch { "command line" => [$"--{name}={text}"], "environment" => [], _ => [$"--config-file={file}"] };
-        Dictionary<string, string> variables = source == "environment" ? new() { [Flag.Variable(name)] = text } : [];
+        Dictionary<string, string> variables = source == "environment" ? new() { [FlagDefinition.ToVariableName(name)] = text } : [];
         (object? value, string messages) = Catching(() =>
         {
             FlagValues values = SettingsReader.Read(arguments, variables);
             return (KindOf(FlagTable.All[name]) switch
             {
-                Kind.GoSwitch => values.Switch(name),
-                Kind.GoNumber => values.Number(name),
-                Kind.GoDuration => values.Duration(name),
-                Kind.Urls => string.Join(',', values.Urls(name)),
-                Kind.Folder when new ServerSettings(values) is not null => values.Text(name),
-                _ => (object)values.Text(name),
+                Kind.GoSwitch => values.GetBool(name),
+                Kind.GoNumber => values.GetNumber(name),
+                Kind.GoDuration => values.GetDuration(name),
+                Kind.Urls => string.Join(',', values.GetUrls(name)),
+                Kind.Folder when new ServerSettings(values) is not null => values.GetText(name),
+                _ => (object)values.GetText(name),
             }, "");
         });
-        return (value, messages.Replace(Flag.Variable(name), name, StringComparison.Ordinal));
+        return (value, messages.Replace(FlagDefinition.ToVariableName(name), name, StringComparison.Ordinal));
     }
 
     private static string Yaml(string text) => text.StartsWith('%') || text.Contains('\n', StringComparison.Ordinal) ? Sources.Literal(text) : text;

@@ -22,7 +22,7 @@ public sealed class SettingsPageTests
 
     [Fact]
     public void The_settings_page_lists_every_server_flag_with_its_help_text() => Assert.Equal(
-        FlagTable.Effective.Select(flag => $"| `--{flag.Name}` | {(flag.Default.Length > 0 ? $"`{flag.Default}`" : "none")} | {flag.Help} |"),
+        FlagTable.SupportedFlags.Select(flag => $"| `--{flag.Name}` | {(flag.Default.Length > 0 ? $"`{flag.Default}`" : "none")} | {flag.Help} |"),
         Rows("Server flags"));
 
     // A default in code marks is read as a setting, and must give what leaving it out gives.

@@ -89,7 +89,7 @@ public sealed class ServiceRuleTests
     public async Task A_large_file_is_uploaded_in_at_most_ten_thousand_parts_of_equal_size(long bytes, long expectedBytes)
     {
         PartCounter target = new();
-        TransferContext.Current = new TransferContext(static _ => { }, expectedBytes);
+        BackupTransferContext.Current = new BackupTransferContext(static _ => { }, expectedBytes);
 
         await target.WriteAsync("a", new Blank(bytes), default);
 
@@ -107,7 +107,7 @@ public sealed class ServiceRuleTests
         ManualTime time = new();
         using MockBucket bucket = new(service);
         ((BucketTarget)bucket.Target).Time = time;
-        BackupJob job = new(bucket.Target, BackupKeys.None, null!, new DedicatedThreads(time));
+        BackupJob job = new(bucket.Target, BackupKeyRing.None, null!, new BlockingJobRunner(time));
         List<TimeSpan> stalls = [];
         bucket.Received = bytes =>
         {
@@ -127,7 +127,7 @@ public sealed class ServiceRuleTests
     {
         byte[] content = [.. Enumerable.Range(0, 7_000_000).Select(static at => (byte)(at % 251))];
         ConcurrentQueue<long> requested = [];
-        await using Stream file = await RangeStream.OpenAsync(
+        await using Stream file = await RangeRequestStream.OpenAsync(
             (offset, buffer, _) =>
             {
                 requested.Enqueue(offset);
@@ -194,7 +194,7 @@ public sealed class ServiceRuleTests
     {
         public List<long> Sizes { get; } = [];
 
-        protected override Task UploadAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
+        protected override Task UploadMultipartAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
         {
             Sizes.AddRange(parts.Select(static part => (long)part.Count));
             return Task.CompletedTask;
@@ -208,9 +208,9 @@ public sealed class ServiceRuleTests
         protected override Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request) =>
             throw new NotSupportedException();
 
-        protected override Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken) =>
+        protected override Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken) =>
             throw new NotSupportedException();
 
-        protected override (int Status, string? Code)? ResponseOf(Exception failure) => null;
+        protected override (int Status, string? Code)? GetErrorResponse(Exception failure) => null;
     }
 }

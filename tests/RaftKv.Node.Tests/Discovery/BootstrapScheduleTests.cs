@@ -38,13 +38,13 @@ public sealed class BootstrapScheduleTests
         replica.Hold(identity: 7, at: new LogIndex(4), new LogIndex(commit));
         replica.HasCommittedIdentity = wasCommittedBefore;
         PeerReport query = new() { Node = new NodeId(99), Incarnation = 99, RunId = 99, Formats = LogFormatRange.First };
-        Assert.Equal(reported, replica.Finder.RespondToProbe(query, replica.Address).Cluster);
+        Assert.Equal(reported, replica.Finder.RespondToProbe(query, replica.Address).ClusterIdentity);
     }
 
     [Fact]
     public void A_report_round_trips_and_a_damaged_one_does_not_throw()
     {
-        Configuration bootstrap = new([new NodeId(1)], format: LibraryFormat.RangeFor(1, 1).Max) { Identity = 7 };
+        Configuration bootstrap = new([new NodeId(1)], format: LibraryFormatVersions.RangeFor(1, 1).Max) { Identity = 7 };
         PeerReport report = new()
         {
             Node = new NodeId(1),
@@ -52,7 +52,7 @@ public sealed class BootstrapScheduleTests
             RunId = 3,
             Formats = LogFormatRange.First,
             Address = "[fd00::1]:7001",
-            Objection = "größer",
+            BootstrapObjection = "größer",
             Proposal = bootstrap,
             IsProposalStarted = true,
             KnownAddresses = ["10.0.0.1:7001", "orders-1:7001"],
@@ -175,7 +175,7 @@ public sealed class BootstrapScheduleTests
             Last = new LogPosition(new Term(1), at),
             Durable = at,
             Base = LogPosition.Zero,
-            Configuration = new Configuration([_self], format: LibraryFormat.RangeFor(1, 1).Max) { Identity = identity },
+            Configuration = new Configuration([_self], format: LibraryFormatVersions.RangeFor(1, 1).Max) { Identity = identity },
             ConfigurationIndex = at,
             Formats = Status.Formats,
             Peers = [],
@@ -190,9 +190,9 @@ public sealed class BootstrapScheduleTests
             {
                 Self = _self,
                 RunId = (long)_schedule.Random.NextUInt64(),
-                Voters = _schedule.Voters,
+                InitialVoterCount = _schedule.Voters,
                 MayBootstrap = true,
-                Formats = LibraryFormat.RangeFor(1, 1),
+                Formats = LibraryFormatVersions.RangeFor(1, 1),
                 ActivatesFormats = true,
                 Address = Address,
                 StoredBinding = _bound,
@@ -202,7 +202,7 @@ public sealed class BootstrapScheduleTests
 
         public bool IsConnected(NodeId peer) => false;
 
-        public void LookUp()
+        public void StartLookup()
         {
             PeerFinder asker = Finder;
             string[] shown = _schedule.Random.Chance(0.02) ? [_schedule.Common, _schedule.Any().Address] : [_schedule.Common];
@@ -221,7 +221,7 @@ public sealed class BootstrapScheduleTests
             });
         }
 
-        public void Bind(PeerReport report) => _schedule.Proposed.Add((_bound = report).Proposal!.Identity);
+        public void PersistBinding(PeerReport report) => _schedule.Proposed.Add((_bound = report).Proposal!.Identity);
 
         public void Bootstrap(Configuration proposal)
         {
@@ -229,14 +229,14 @@ public sealed class BootstrapScheduleTests
             Status = StatusWith(proposal);
         }
 
-        public void Change(MembershipChange change) => Assert.Fail("Nobody leads.");
+        public void SubmitChange(MembershipChange change) => Assert.Fail("Nobody leads.");
 
-        public void Connect(IReadOnlyDictionary<NodeId, string> peers)
+        public void SetPeers(IReadOnlyDictionary<NodeId, string> peers)
         {
             // This test sends no Raft messages.
         }
 
-        public void Log(DiscoveryEvent kind, string message)
+        public void Log(DiscoveryLogKind kind, string message)
         {
             // The test checks only which proposals completed.
         }

@@ -41,7 +41,7 @@ internal sealed class FullShutdown(PeersWorld world)
     private void Drain(SimulatedReplica replica)
     {
         world.Note($"{replica.Node.Id} gets SIGTERM");
-        replica.Node.PostInput(new DrainInput(GraceTicks));
+        replica.Node.PostInput(new DrainStartedInput(GraceTicks));
         replica.IsDraining = true;
         if (world.Random.Chance(0.3))
         {
@@ -62,9 +62,9 @@ internal sealed class FullShutdown(PeersWorld world)
     {
         world.Note($"{replica.Node.Id} has drained");
         replica.IsStopping = true;
-        DrainedInput drained = new();
+        DrainCompletedInput drained = new();
         replica.Node.PostInput(drained);
-        When(drained.MayClose, replica, () =>
+        When(drained.WhenSafeToClose, replica, () =>
         {
             if (replica.Node.Driver!.Role != Raft.Role.Leader)
             {

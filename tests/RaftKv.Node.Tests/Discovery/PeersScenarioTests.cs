@@ -19,7 +19,7 @@ public sealed class PeersScenarioTests
 
         // An initial member bootstraps only when all nodes have responded after its own binding. The first does not respond to the other two.
         world.LosesProbe = (asker, requested) =>
-            (requested == first && initialMembers.Contains(asker) && BindingFile.Read(asker.Node.Disk.Root) is not null)
+            (requested == first && initialMembers.Contains(asker) && BootstrapProposalFile.Read(asker.Node.Disk.Root) is not null)
             || (asker == first && initialMembers.Contains(requested) && world.Founded is not null);
         world.RunUntil(() => world.Founded is not null, "the first founder has begun");
         Array.ForEach(initialMembers, initialMember => Cut(world, first, initialMember));

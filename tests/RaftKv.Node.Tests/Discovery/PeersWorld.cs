@@ -48,7 +48,7 @@ internal sealed class PeersWorld : IDisposable
             Seed = seed,
             Members = 0,
             Voters = Voters,
-            Formats = LibraryFormat.RangeFor(1, MachineFormatMax),
+            Formats = LibraryFormatVersions.RangeFor(1, MachineFormatMax),
             OpenMachine = OpenMachine,
             LogBytesKeptMax = Random.Chance(0.5) ? 0 : 1 << 20,
             OrdinalOf = node => placement(node).Ordinal,

@@ -24,14 +24,14 @@ internal sealed class SimulatedReplica : IPeerFinderHost
         {
             Self = node.Id,
             RunId = (long)world.Random.NextUInt64(),
-            Voters = world.Voters,
+            InitialVoterCount = world.Voters,
             MayBootstrap = true,
-            ListedPeers = world.ListedPeers,
+            ListedPeerCount = world.ListedPeers,
             Zone = world.Cluster.Options.ZoneOf!(node.Id),
             Ordinal = world.Cluster.Options.OrdinalOf!(node.Id),
             Formats = node.Formats,
             ActivatesFormats = true,
-            StoredBinding = BindingFile.Read(node.Disk.Root),
+            StoredBinding = BootstrapProposalFile.Read(node.Disk.Root),
         };
         Finder = new PeerFinder(options, this, new SplittableRandom(world.Random.NextUInt64()));
     }
@@ -102,7 +102,7 @@ internal sealed class SimulatedReplica : IPeerFinderHost
         if (_change is { IsOver: true } ended)
         {
             _change = null;
-            Finder.ChangeEnded(ended.Succeeded);
+            Finder.OnChangeCompleted(ended.Succeeded);
         }
 
         Finder.Tick();
@@ -110,13 +110,13 @@ internal sealed class SimulatedReplica : IPeerFinderHost
 
     public bool IsConnected(NodeId peer) => Connected.Contains(peer);
 
-    public void LookUp() => _world.Discovery.LookUp(this);
+    public void StartLookup() => _world.Discovery.LookUp(this);
 
     public void SendProbe(string address, PeerReport request) => _world.Probe(this, address, request);
 
-    public void Bind(PeerReport report)
+    public void PersistBinding(PeerReport report)
     {
-        BindingFile.Write(Node.Disk.Root, report);
+        BootstrapProposalFile.Write(Node.Disk.Root, report);
         _world.Bound(this, report.Proposal!);
     }
 
@@ -126,15 +126,15 @@ internal sealed class SimulatedReplica : IPeerFinderHost
         Node.Driver!.Handle(new BootstrapInput(proposal));
     }
 
-    public void Change(MembershipChange change) => _change = Node.Change(change);
+    public void SubmitChange(MembershipChange change) => _change = Node.Change(change);
 
-    public void Connect(IReadOnlyDictionary<NodeId, string> peers)
+    public void SetPeers(IReadOnlyDictionary<NodeId, string> peers)
     {
         Connected.RemoveWhere(peer => peers.GetValueOrDefault(peer) != Peers[peer]);
         Peers = peers;
     }
 
-    public void Log(DiscoveryEvent kind, string message) => _world.Note($"{Node.Id}: {message}");
+    public void Log(DiscoveryLogKind kind, string message) => _world.Note($"{Node.Id}: {message}");
 
     public void ReportClusterMismatch(PeerReport first, PeerReport other) =>
         throw new SimulationException($"Member {Node.Id} reports two clusters, at {first.Address} and {other.Address}.");

@@ -50,7 +50,7 @@ public sealed class AttestationEntryTests
         return new Entry(At(index), EntryKind.Command, envelope);
     }
 
-    private static Entry Slice(long index, byte from) => new(At(index), EntryKind.Command, CommandEnvelope.Attestation([from]));
+    private static Entry Slice(long index, byte from) => new(At(index), EntryKind.Command, CommandEnvelope.EncodeAttestation([from]));
 
     private static LogPosition At(long index) => new(new Term(1), new LogIndex(index));
 }

@@ -115,14 +115,14 @@ public sealed class MembershipPolicyTests
     {
         ClusterHealth health = new() { FailuresTolerated = 1, Voters = 5, Absent = [new NodeId(7)], IsDegraded = true, Activity = "x" };
         byte[] member = new MemberReport(9, IsStopping: true, "a").Encode();
-        byte[] leader = new LeaderReport(new Term(3), 9, IsReleased: true, IsSpare: false, health).Encode();
+        byte[] leader = new LeaderReport(new Term(3), 9, MayExit: true, IsSpareLearner: false, health).Encode();
 
         Assert.Equal("010109000000000000000161", Convert.ToHexString(member));
         Assert.Equal("020D030000000000000009000000000000000100050001000100070000000000000078", Convert.ToHexString(leader));
         MemberReport draining = new(9, IsStopping: false, null) { IsDraining = true, Ordinal = 2 };
         Assert.Equal("010209000000000000000002000000", Convert.ToHexString(draining.Encode()));
         Assert.Equal(draining, MemberReport.Decode(draining.Encode()));
-        MemberReport[] running = [draining with { UptimeTimeouts = 3 }, draining with { UptimeTimeouts = 3, Ordinal = null }];
+        MemberReport[] running = [draining with { UptimeInElectionTimeouts = 3 }, draining with { UptimeInElectionTimeouts = 3, Ordinal = null }];
         Assert.Equal("0106090000000000000000020000000300", Convert.ToHexString(running[0].Encode()));
         Assert.Equal(running, running.Select(static report => MemberReport.Decode(report.Encode())));
         Assert.Equal(member, MemberReport.Decode([.. member, 1])!.Encode());
@@ -138,7 +138,7 @@ public sealed class MembershipPolicyTests
     [InlineData("node1", null)]
     [InlineData("orders-", null)]
     public void The_ordinal_is_the_number_that_ends_the_name_of_a_statefulsets_pod(string host, int? ordinal) =>
-        Assert.Equal(ordinal, Workers.HostOrdinal.Of(host));
+        Assert.Equal(ordinal, Workers.PodOrdinalParser.Parse(host));
 
     private static MembershipRules Rules(int wanted) => new(wanted, Steady, Replace, Remove);
 
@@ -160,7 +160,7 @@ public sealed class MembershipPolicyTests
             IsStopping = state is "stopping" or "released" or "draining" or "killed",
             IsDraining = state is "draining" or "killed",
             StoppingTicks = state == "draining" ? Steady : 0,
-            IsReleased = state == "released",
+            MayExit = state == "released",
             EligibleTicks = state switch { "" or "unproven" or "crashed" => Steady, "new" => Steady - 1, _ => null },
             Zone = parts.ElementAtOrDefault(1),
             Ordinal = parts is [_, _, var ordinal] ? ordinal[0] - '0' : null,

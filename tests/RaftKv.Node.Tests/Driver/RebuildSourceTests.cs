@@ -6,7 +6,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="StateRebuild"/>: which members a snapshot is fetched from. The local log lists members 1, 2 and 3.</summary>
+/// <summary>Source: <see cref="StateRebuildTask"/>: which members a snapshot is fetched from. The local log lists members 1, 2 and 3.</summary>
 public sealed class RebuildSourceTests
 {
     private static readonly NodeId Four = new(4);

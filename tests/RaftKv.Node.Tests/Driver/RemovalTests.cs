@@ -5,7 +5,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="Membership"/>: when a member accepts that it was removed.</summary>
+/// <summary>Source: <see cref="MembershipManager"/>: when a member accepts that it was removed.</summary>
 public sealed class RemovalTests
 {
     private static readonly Configuration Bootstrap = Configuration.Of(2, 3);

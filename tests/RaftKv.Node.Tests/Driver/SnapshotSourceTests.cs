@@ -35,7 +35,7 @@ public sealed class SnapshotSourceTests
     [Fact]
     public void A_source_whose_snapshot_the_log_has_overtaken_is_replaced()
     {
-        _member.Input(new StateProgressedInput(fetch: 2, bytes: 1) { Through = new LogIndex(20) });
+        _member.Input(new StateProgressedInput(fetch: 2, bytes: 1) { LastIncludedIndex = new LogIndex(20) });
         Offer(20);
         Assert.Equal([Leader, Follower], _member.FetchedFrom);
 

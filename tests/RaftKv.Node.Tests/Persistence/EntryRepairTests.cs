@@ -87,9 +87,9 @@ public sealed class EntryRepairTests
     private static void Append(WriteAheadLog log, int index, int committed, Configuration? configuration, int[] configurations)
     {
         WalBatch batch = new();
-        NodeState state = new(new HardState(new Term(1), default, new LogIndex(committed)), LogPosition.Zero, Configuration.Empty)
+        PersistedGroupState state = new(new HardState(new Term(1), default, new LogIndex(committed)), LogPosition.Zero, Configuration.Empty)
         {
-            ConfigurationEntries = [.. configurations.Select(at => new LogIndex(at))],
+            ConfigurationIndexes = [.. configurations.Select(at => new LogIndex(at))],
         };
         batch.SetState(Group.Value, state.Encode());
         EntryKind kind = configuration is null ? EntryKind.Command : EntryKind.Configuration;
@@ -107,9 +107,10 @@ public sealed class EntryRepairTests
         for (int index = 1; index <= Machine.Index.Value + 2; index++)
         {
             WalBatch batch = new();
-            NodeState state = new(new HardState(new Term(1), default, new LogIndex(index - 1)), LogPosition.Zero, new Configuration(members))
+            PersistedGroupState state = new(
+                new HardState(new Term(1), default, new LogIndex(index - 1)), LogPosition.Zero, new Configuration(members))
             {
-                ConfigurationEntries = index < Raises ? [] : [new LogIndex(Raises)],
+                ConfigurationIndexes = index < Raises ? [] : [new LogIndex(Raises)],
             };
             batch.SetState(Group.Value, state.Encode());
             byte[] payload = index == Raises

@@ -9,7 +9,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Persistence;
 
-/// <summary>Source: <see cref="ForcedNewCluster"/>: a directory moves to a new cluster atomically, whenever the process dies.</summary>
+/// <summary>Source: <see cref="ForceNewClusterOperation"/>: a directory moves to a new cluster atomically, whenever the process dies.</summary>
 public sealed class ForcedStartTests
 {
     private static readonly NodeId Self = new(2);
@@ -67,7 +67,7 @@ public sealed class ForcedStartTests
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         Fill(disk.Root, groups: 1);
-        IdentityFile.WriteNext(disk.Root, Old with { ClusterId = "orders-2" });
+        IdentityFile.WritePending(disk.Root, Old with { ClusterId = "orders-2" });
 
         ForcedCluster forced = ClusterRecovery.ForceNewCluster(disk.Root, "orders-2");
 
@@ -141,7 +141,7 @@ public sealed class ForcedStartTests
             for (int i = 1; i <= 5; i++)
                 batch.AddEntry(group, i, i < 3 ? 4 : 8, (byte)EntryKind.Command, [(byte)i]);
             HardState hardState = new(new Term(9), new NodeId(3), new LogIndex(2));
-            batch.SetState(group, new NodeState(hardState, LogPosition.Zero, bootstrap ?? Bootstrap).Encode());
+            batch.SetState(group, new PersistedGroupState(hardState, LogPosition.Zero, bootstrap ?? Bootstrap).Encode());
         }
         log.Append(batch);
     }
@@ -150,7 +150,7 @@ public sealed class ForcedStartTests
     private static bool IsNew(IStorageDirectory root, LogPosition applied = default)
     {
         using (DataDirectory directory = DataDirectory.Acquire(root, owns: false))
-            ForcedNewCluster.Finish(directory);
+            ForceNewClusterOperation.ResumeIfInterrupted(directory);
         bool isNew = IdentityFile.Read(root)!.ClusterId == "orders-2";
         Assert.Equal(isNew ? Old with { ClusterId = "orders-2" } : Old, IdentityFile.Read(root));
         using IStorageDirectory files = root.OpenDirectory("wal");

@@ -26,7 +26,7 @@ public sealed class LogMoveTests
         explorer.Watch(crashed =>
         {
             // An operator may abandon the move, continue with the inner log, and move it later.
-            bool wasDecided = IdentityFile.Read(crashed.Root.OpenDirectory("data"))!.Log is not null;
+            bool wasDecided = IdentityFile.Read(crashed.Root.OpenDirectory("data"))!.ExternalLogLocation is not null;
             Use(crashed, isOutside: wasDecided, log => Append(log, 1));
             Use(crashed, isOutside: true, log => Assert.Equal(entries + 1, ReadAll(log)));
             Assert.DoesNotContain(crashed.Files(), file => file.Contains("data/wal/", StringComparison.Ordinal));
@@ -42,7 +42,7 @@ public sealed class LogMoveTests
         NodeIdentity identity = IdentityFile.Read(root)!;
         IStorageDirectory files = isOutside ? disk.Root.OpenDirectory("log") : root.OpenDirectory("wal");
         using LogDirectory directory = LogDirectory.Acquire(root, identity, files, isDefault: !isOutside);
-        directory.Claim(identity, Small);
+        directory.MigrateAndRecordLocation(identity, Small);
         using WriteAheadLog log = WriteAheadLog.Open(directory.Files, Small);
         use(log);
     }

@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="RequestCompletion{T}"/>: pooled request objects.</summary>
+/// <summary>Source: <see cref="RequestCompletionSource{T}"/>: pooled request objects.</summary>
 public sealed class AwaitedTests
 {
     private const int Clients = 8;
@@ -16,7 +16,7 @@ public sealed class AwaitedTests
     [Fact]
     public async Task A_result_can_be_taken_only_once()
     {
-        RequestCompletion<int> awaited = new(() => _released++);
+        RequestCompletionSource<int> awaited = new(() => _released++);
         ValueTask<int> first = awaited.Task;
         awaited.Succeed(1);
         Assert.Equal((1, 1), (await first, _released));
@@ -31,22 +31,22 @@ public sealed class AwaitedTests
     [Fact]
     public async Task A_request_that_the_driver_may_still_refer_to_is_not_reused()
     {
-        RequestCompletion<int> failed = new(() => _released++);
+        RequestCompletionSource<int> failed = new(() => _released++);
         ValueTask<int> failure = failed.Task;
         failed.Fail(new RaftKvException("No.", WriteOutcome.NotApplied));
         await Assert.ThrowsAsync<RaftKvException>(async () => await failure);
 
         using CancellationTokenSource source = new();
-        RequestCompletion<int> cancelled = new(() => _released++);
+        RequestCompletionSource<int> cancelled = new(() => _released++);
         ValueTask<int> cancellation = cancelled.Task;
-        cancelled.CancelWith(source.Token);
+        cancelled.RegisterCancellation(source.Token);
         source.Cancel();
         await Assert.ThrowsAsync<TaskCanceledException>(async () => await cancellation);
         cancelled.Succeed(1);
 
-        RequestCompletion<int> cancelledBefore = new(() => _released++);
+        RequestCompletionSource<int> cancelledBefore = new(() => _released++);
         cancellation = cancelledBefore.Task;
-        cancelledBefore.CancelWith(source.Token);
+        cancelledBefore.RegisterCancellation(source.Token);
         cancelledBefore.Succeed(1);
         await Assert.ThrowsAsync<TaskCanceledException>(async () => await cancellation);
         Assert.Equal(0, _released);
@@ -55,7 +55,7 @@ public sealed class AwaitedTests
     [Fact]
     public void Reading_the_result_early_blocks_until_it_is_available()
     {
-        RequestCompletion<int> awaited = new(() => _released++);
+        RequestCompletionSource<int> awaited = new(() => _released++);
         ValueTask<int> task = awaited.Task;
         Thread other = new(() => awaited.Succeed(7));
         other.Start();

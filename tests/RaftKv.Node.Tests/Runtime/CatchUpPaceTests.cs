@@ -24,7 +24,7 @@ public sealed class CatchUpPaceTests
         CatchUpThrottle pace = new(1000, _time);
         pace.RecordWrite(10_000);
         _time.Now += TimeSpan.FromSeconds(1);
-        Assert.Equal(TimeSpan.FromSeconds(1.0 / CatchUpThrottle.LiveFactor), pace.Reserve(10_000));
+        Assert.Equal(TimeSpan.FromSeconds(1.0 / CatchUpThrottle.WriteRateMultiplier), pace.Reserve(10_000));
         _time.Now += TimeSpan.FromSeconds(1);
         Assert.Equal(TimeSpan.FromSeconds(1), pace.Reserve(1000));
     }

@@ -133,7 +133,7 @@ public sealed class DamagedMachineTests
     {
         using WriteAheadLog log = WriteAheadLog.Open(disk.Root.OpenDirectory("wal"), new WalOptions());
         Configuration three = new([new NodeId(1), new NodeId(2), new NodeId(3)]);
-        new EntryStore(log, default, three).NewClusterLog.BeginAfter(new LogPosition(new Term(2), new LogIndex(50)));
+        new EntryStore(log, default, three).NewClusterWriter.StartLogAfter(new LogPosition(new Term(2), new LogIndex(50)));
     }
 
     private static void Spoil(SimulatedDisk disk)

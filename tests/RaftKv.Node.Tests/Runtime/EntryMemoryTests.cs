@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="EntryMemory"/>: how a host divides entry memory among its groups.</summary>
+/// <summary>Source: <see cref="EntryMemoryLimiter"/>: how a host divides entry memory among its groups.</summary>
 public sealed class EntryMemoryTests
 {
     private const long Held = 48L << 20;
@@ -17,61 +17,62 @@ public sealed class EntryMemoryTests
     [InlineData(5000)]
     public void Groups_that_use_their_full_limits_stay_within_the_budget_and_each_gets_a_share(int groups)
     {
-        EntryMemory memory = Of(groups);
-        GroupEntryUsage[] own = new GroupEntryUsage[groups];
+        EntryMemoryLimiter memory = Of(groups);
+        GroupMemoryUsage[] own = new GroupMemoryUsage[groups];
         for (int i = 0; i < 3 * groups; i++)
         {
-            ref GroupEntryUsage group = ref own[i % groups];
+            ref GroupMemoryUsage group = ref own[i % groups];
             EntryLimits limits = memory.LimitsFor(in group);
             Assert.True(limits.ApplyBytes >= Math.Min(4096, Held / 8 / groups));
-            memory.Report(ref group, new GroupEntryUsage(Math.Max(group.Held, limits.WindowBytes + 2 * limits.ApplyBytes), limits.UnwrittenBytes));
+            memory.UpdateUsage(
+                ref group, new GroupMemoryUsage(Math.Max(group.CachedBytes, limits.WindowBytes + 2 * limits.ApplyBytes), limits.UnwrittenBytes));
         }
-        Assert.InRange(memory.Held, 1, Held);
-        Assert.InRange(memory.Unwritten, 1, Unwritten);
+        Assert.InRange(memory.CachedBytes, 1, Held);
+        Assert.InRange(memory.UnwrittenBytes, 1, Unwritten);
     }
 
     [Fact]
     public void Memory_that_one_group_frees_is_available_to_another()
     {
-        EntryMemory memory = Of(2);
-        GroupEntryUsage one = default;
-        GroupEntryUsage two = default;
+        EntryMemoryLimiter memory = Of(2);
+        GroupMemoryUsage one = default;
+        GroupMemoryUsage two = default;
         long alone = memory.LimitsFor(in two).ApplyBytes;
-        memory.Report(ref one, new GroupEntryUsage(Held / 2, 0));
+        memory.UpdateUsage(ref one, new GroupMemoryUsage(Held / 2, 0));
         EntryLimits cut = memory.LimitsFor(in two);
-        Assert.True(cut.ApplyBytes < alone && memory.IsReduced(in cut));
-        Assert.False(memory.HasRoom);
-        memory.Report(ref one, default);
-        Assert.True(memory.HasRoom);
+        Assert.True(cut.ApplyBytes < alone && memory.IsApplyLimitReduced(in cut));
+        Assert.False(memory.HasSharedCapacity);
+        memory.UpdateUsage(ref one, default);
+        Assert.True(memory.HasSharedCapacity);
         Assert.Equal(alone, memory.LimitsFor(in two).ApplyBytes);
     }
 
     [Fact]
     public void No_group_accepts_entries_while_the_unwritten_backlog_is_at_its_limit()
     {
-        EntryMemory memory = Of(2);
-        GroupEntryUsage one = default;
-        GroupEntryUsage two = default;
-        memory.Report(ref one, new GroupEntryUsage(0, Unwritten - Piece));
+        EntryMemoryLimiter memory = Of(2);
+        GroupMemoryUsage one = default;
+        GroupMemoryUsage two = default;
+        memory.UpdateUsage(ref one, new GroupMemoryUsage(0, Unwritten - Piece));
         Assert.True(memory.IsFull);
         Assert.Equal(0, memory.LimitsFor(in two).UnwrittenBytes);
-        memory.Report(ref one, default);
+        memory.UpdateUsage(ref one, default);
         Assert.Equal((Unwritten - Piece) / 2, memory.LimitsFor(in two).UnwrittenBytes);
     }
 
     [Fact]
     public void A_sole_group_accepts_as_much_as_its_leader_may_have_in_flight()
     {
-        EntryMemory memory = Of(1);
-        Assert.Equal(Unwritten - Piece, memory.SoleGroupUnwrittenMax);
-        Assert.Equal(memory.SoleGroupUnwrittenMax, memory.LimitsFor(default).UnwrittenBytes);
+        EntryMemoryLimiter memory = Of(1);
+        Assert.Equal(Unwritten - Piece, memory.SingleGroupUnwrittenBytesMax);
+        Assert.Equal(memory.SingleGroupUnwrittenBytesMax, memory.LimitsFor(default).UnwrittenBytes);
     }
 
-    private static EntryMemory Of(int groups)
+    private static EntryMemoryLimiter Of(int groups)
     {
-        EntryMemory memory = new(Held, Unwritten, Piece);
+        EntryMemoryLimiter memory = new(Held, Unwritten, Piece);
         for (int i = 0; i < groups; i++)
-            memory.GroupJoined();
+            memory.OnGroupAdded();
         return memory;
     }
 }

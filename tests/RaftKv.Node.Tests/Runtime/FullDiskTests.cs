@@ -123,7 +123,7 @@ public sealed class FullDiskTests
         RaftKvException forgets = await Assert.ThrowsAsync<RaftKvException>(() => host.ForgetGroupAsync(group, Token));
         Assert.Equal((RaftKvError.NoSpace, RaftKvError.NoSpace), (early.Error, forgets.Error));
         disk.Faults = null;
-        await Until.True(() => node.IsWritten, "there is room, and all is written");
+        await Until.True(() => node.AreWritesDone, "there is room, and all is written");
         ListMachine after = new();
         RaftNode again = await host.StartGroupAsync(group, [], after, Token);
         await again.ReadBarrierAsync(Token);

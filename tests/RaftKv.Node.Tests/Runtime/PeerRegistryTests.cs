@@ -22,7 +22,7 @@ public sealed class PeerRegistryTests
     public void Without_a_group_the_configured_members_are_the_peers()
     {
         _book.Update(new GroupId(1), Members((One, 1), (Three, 3)));
-        _book.Leave(new GroupId(1));
+        _book.RemoveGroup(new GroupId(1));
         Assert.Equal(At(2), _transport.Peers[Two]);
         Assert.Equal(At(3), _transport.Peers[Three]);
     }
@@ -36,7 +36,7 @@ public sealed class PeerRegistryTests
             _book.Update(new GroupId(group), Members((One, 1), (Two, 2)));
         _book.Update(new GroupId(2), Members((One, 1), (Two, 2)));
         for (int group = 2; group < 10; group++)
-            _book.Leave(new GroupId(group));
+            _book.RemoveGroup(new GroupId(group));
         Assert.Equal(updates, _transport.Updates);
     }
 
@@ -57,7 +57,7 @@ public sealed class PeerRegistryTests
         Assert.Equal(At(22), _transport.Peers[Two]);
         _book.Update(new GroupId(3), Members((One, 1), (Two, 2)));
         Assert.Equal(At(22), _transport.Peers[Two]);
-        _book.Leave(new GroupId(1));
+        _book.RemoveGroup(new GroupId(1));
         Assert.Equal(At(2), _transport.Peers[Two]);
     }
 

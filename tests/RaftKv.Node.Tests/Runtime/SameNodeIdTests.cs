@@ -51,11 +51,11 @@ public sealed class SameNodeIdTests
     public void The_status_shows_a_conflict_by_the_time_it_is_logged()
     {
         RecordingLogger log = new();
-        ClusterConflicts conflicts = new(new NodeId(2), "orders", log, new ManualTime(), static () => null);
+        ClusterConflictReporter conflicts = new(new NodeId(2), "orders", log, new ManualTime(), static () => null);
         string? status = null;
-        log.Logged = () => status = conflicts.Current;
+        log.Logged = () => status = conflicts.CurrentConflict;
 
-        conflicts.ReportDuplicate("the other one connects to member 1", isProbed: false);
+        conflicts.ReportDuplicate("the other one connects to member 1", wasFoundByProbe: false);
 
         Assert.Equal($"Node 2: {status}", Assert.Single(log.Lines(SameNodeId)));
     }

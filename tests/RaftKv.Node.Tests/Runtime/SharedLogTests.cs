@@ -103,7 +103,7 @@ public sealed class SharedLogTests : IDisposable
             {
                 // Segments are freed by the write that follows their release.
                 await busy.ProposeAsync(Bytes(1), Token);
-                return _disk.BytesUnder("wal/") <= segmentsMax * SegmentBytes;
+                return _disk.FileBytesWithPrefix("wal/") <= segmentsMax * SegmentBytes;
             },
             "the log has shrunk");
     }
@@ -127,7 +127,7 @@ public sealed class SharedLogTests : IDisposable
         return bytes;
     }
 
-    private sealed class ErasingMachine : IStoreMachine
+    private sealed class ErasingMachine : IStoreStateMachine
     {
         public ILogEraser? Log { get; private set; }
 
@@ -143,10 +143,10 @@ public sealed class SharedLogTests : IDisposable
 
         public void Checkpoint() => Durable = Applied;
 
-        public void AttachLog(ILogEraser log) => Log = log;
+        public void AttachLogEraser(ILogEraser log) => Log = log;
 
         public IMachineSnapshot OpenSnapshot(int activeFormat) => throw new NotSupportedException("A sole member sends no snapshots.");
 
-        public byte[]? RecordRemoval(NodeId member, string? address, int format) => null;
+        public byte[]? CreateMemberRemovalCommand(NodeId member, string? address, int format) => null;
     }
 }

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Telemetry.SlowFlushWarning"/>.</summary>
+/// <summary>Source: <see cref="Telemetry.SlowFlushLogger"/>.</summary>
 public sealed class SlowDiskTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

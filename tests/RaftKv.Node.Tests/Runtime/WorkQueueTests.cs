@@ -42,7 +42,7 @@ public sealed class WorkQueueTests
         WorkQueue<int> queue = new(_pool, items => workers.AddRange(items.Select(static _ => Thread.CurrentThread)), _failures.Add);
         Thread caller = Thread.CurrentThread;
         for (int item = 0; item < count; item++)
-            queue.Enqueue(item);
+            queue.EnqueueWithoutScheduling(item);
         queue.RunInline();
         await queue.StopAsync();
         Assert.Equal(Enumerable.Repeat(count == 1, count), workers.Select(worker => worker == caller));
@@ -81,15 +81,15 @@ public sealed class WorkQueueTests
     {
         List<int> done = [];
         WorkQueue<int> queue = new(_pool, done.AddRange, _failures.Add);
-        Assert.True(queue.Enqueue(1));
-        Assert.False(queue.Enqueue(2));
+        Assert.True(queue.EnqueueWithoutScheduling(1));
+        Assert.False(queue.EnqueueWithoutScheduling(2));
         queue.Add(3);
         queue.Add(4);
         Assert.Equal(4, queue.QueueLength);
         queue.Schedule();
         await queue.StopAsync();
         Assert.Equal([1, 2, 3, 4], done);
-        Assert.False(queue.Enqueue(5));
+        Assert.False(queue.EnqueueWithoutScheduling(5));
         await _pool.StopAsync();
     }
 
@@ -121,7 +121,7 @@ public sealed class WorkQueueTests
             throw new IOException("The disk is gone.");
         }, _failures.Add);
         queue.Add(1);
-        await queue.Ended;
+        await queue.Completion;
         queue.Add(2);
         queue.Add(3);
         await queue.StopAsync();

@@ -9,7 +9,7 @@ internal static class FrameBody
 {
     private const int Rounds = 20_000;
 
-    private static readonly WireFormat Form = new(0xABCD1234, 1, WireFormat.FeaturesKnown);
+    private static readonly WireFormat Form = new(0xABCD1234, 1, WireFormat.SupportedFeatures);
 
     /// <summary>The body of the one frame that was added.</summary>
     public static byte[] Of(FrameKind kind, Action<FrameBuffer> add)

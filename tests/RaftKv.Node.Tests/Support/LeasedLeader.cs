@@ -27,9 +27,9 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
         _applier = new CommandApplier(Machine, Self, session: 1, LogIndex.Zero);
         Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1 }, core, this, this, this, this);
         StatusPublisher publisher = new(new RecordingLogger().CreateLogger(""), _metrics, Self, default);
-        RequestLimit limit = new(100, new MemoryShare(1 << 20));
+        AdaptiveRequestLimiter limit = new(100, new MemoryQuota(1 << 20));
         _runner = new GroupRunner(
-            () => Driver, static _ => null, publisher, limit, new LeaseClock(time, tick), new EntryMemory(1 << 20, 1 << 20, 1 << 10));
+            () => Driver, static _ => null, publisher, limit, new LeaderLeaseClock(time, tick), new EntryMemoryLimiter(1 << 20, 1 << 20, 1 << 10));
         _runner.Publish();
     }
 

@@ -47,7 +47,7 @@ internal sealed class TcpMember : IAsyncDisposable
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
     /// <summary>Provides and checks statements. The default is none, as in earlier builds.</summary>
-    public IMemberRegister? Register { get; init; }
+    public IClusterIdentityTracker? Register { get; init; }
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -57,7 +57,7 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public TimeSpan SilenceTimeout { get; init; } = Until.WaitLimit;
 
-    public byte Features { get; init; } = WireFormat.FeaturesKnown;
+    public byte Features { get; init; } = WireFormat.SupportedFeatures;
 
     public bool LeaseReads { get; init; }
 
@@ -86,7 +86,7 @@ internal sealed class TcpMember : IAsyncDisposable
                 Certificates = Certificates,
                 SharedSecret = SharedSecret,
                 PreviousSharedSecret = PreviousSharedSecret,
-                EncryptsBySecret = EncryptsBySecret,
+                RequiresSelfSignedTls = EncryptsBySecret,
                 IdleTimeout = IdleTimeout,
                 HandshakeTimeout = HandshakeTimeout,
                 FrameTimeout = FrameTimeout,
@@ -95,9 +95,9 @@ internal sealed class TcpMember : IAsyncDisposable
                 LeaseReads = LeaseReads,
                 HalfOpenMax = HalfOpenMax,
                 Snapshots = Snapshots,
-                Membership = Membership,
+                MembershipHandler = Membership,
                 Formats = Formats,
-                Register = Register,
+                IdentityTracker = Register,
                 SnapshotBytesPerSecondMax = SnapshotBytesPerSecondMax,
                 SnapshotStreamsMax = SnapshotStreamsMax,
                 SnapshotStallTimeout = SnapshotStallTimeout,

@@ -77,19 +77,19 @@ public sealed class FrameTests
     public void A_handshake_round_trips_and_a_truncated_one_is_rejected()
     {
         byte[] body = Hello().Encode();
-        Handshake read = Handshake.Decode(new ReadOnlySequence<byte>(body))!;
+        HandshakeRequest read = HandshakeRequest.Decode(new ReadOnlySequence<byte>(body))!;
         Assert.Equal(("orders", new NodeId(1), new NodeId(2)), (read.ClusterId, read.From, read.To));
         Assert.Equal((ConnectionPurpose.Snapshot, WireFormat.VersionMax), (read.Purpose, read.VersionMax));
         // The fields that earlier builds omit may be missing entirely: the address, which is empty here, and the formats.
-        int[] missing = [body.Length - FormatsField.Bytes, body.Length - FormatsField.Bytes - 1];
+        int[] missing = [body.Length - LogFormatRangeCodec.EncodedBytes, body.Length - LogFormatRangeCodec.EncodedBytes - 1];
         for (int length = 0; length < body.Length; length++)
-            Assert.Equal(missing.Contains(length), Handshake.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, length))) is not null);
+            Assert.Equal(missing.Contains(length), HandshakeRequest.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, length))) is not null);
     }
 
     [Fact]
     public void A_handshake_can_carry_the_address_of_its_sender()
     {
-        byte[] body = new Handshake
+        byte[] body = new HandshakeRequest
         {
             ClusterId = "orders",
             From = new NodeId(1),
@@ -97,15 +97,15 @@ public sealed class FrameTests
             Purpose = ConnectionPurpose.Messages,
             Address = "db1:7000",
         }.Encode();
-        Assert.Equal("db1:7000", Handshake.Decode(new ReadOnlySequence<byte>(body))!.Address);
-        Assert.Null(Handshake.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, body.Length - FormatsField.Bytes - 1))));
+        Assert.Equal("db1:7000", HandshakeRequest.Decode(new ReadOnlySequence<byte>(body))!.Address);
+        Assert.Null(HandshakeRequest.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, body.Length - LogFormatRangeCodec.EncodedBytes - 1))));
     }
 
     [Fact]
     public void A_handshake_ends_with_the_log_formats_of_its_sender()
     {
         LogFormatRange formats = new(new LogFormat(1, 2), new LogFormat(3, 260));
-        Handshake hello = new()
+        HandshakeRequest hello = new()
         {
             ClusterId = "c",
             From = new NodeId(1),
@@ -115,10 +115,10 @@ public sealed class FrameTests
         };
         const string Before = "0100000000000000" + "0200000000000000" + "01010001" + "0163";
         Assert.Equal(Before + "00" + "0100020003000401", Convert.ToHexString(hello.Encode()));
-        Assert.Equal(formats, Handshake.Decode(new ReadOnlySequence<byte>(hello.Encode()))!.Formats);
-        Assert.Equal(LogFormatRange.First, Handshake.Decode(new ReadOnlySequence<byte>(Convert.FromHexString(Before)))!.Formats);
+        Assert.Equal(formats, HandshakeRequest.Decode(new ReadOnlySequence<byte>(hello.Encode()))!.Formats);
+        Assert.Equal(LogFormatRange.First, HandshakeRequest.Decode(new ReadOnlySequence<byte>(Convert.FromHexString(Before)))!.Formats);
         byte[] downwards = Convert.FromHexString(Before + "00" + "0100020001000100");
-        Assert.Null(Handshake.Decode(new ReadOnlySequence<byte>(downwards)));
+        Assert.Null(HandshakeRequest.Decode(new ReadOnlySequence<byte>(downwards)));
         Assert.Equal("0100" + "0100020003000401", Convert.ToHexString(new HandshakeResponse(1, 0, formats).Encode()));
         Assert.Equal(new HandshakeResponse(1, 0, formats), HandshakeResponse.Decode(Convert.FromHexString("0100" + "0100020003000401")));
         Assert.Null(HandshakeResponse.Decode([1, 0, 9, 9]));
@@ -127,7 +127,7 @@ public sealed class FrameTests
     [Fact]
     public void Fields_that_a_later_version_appends_to_a_handshake_are_ignored()
     {
-        Handshake hello = new()
+        HandshakeRequest hello = new()
         {
             ClusterId = "orders",
             From = new NodeId(1),
@@ -135,10 +135,10 @@ public sealed class FrameTests
             Purpose = ConnectionPurpose.Messages,
             IdentityInfo = new MemberIdentityInfo(7, []),
         };
-        Assert.Equal("orders", Handshake.Decode(new ReadOnlySequence<byte>([.. hello.Encode(), 1, 2, 3]))!.ClusterId);
+        Assert.Equal("orders", HandshakeRequest.Decode(new ReadOnlySequence<byte>([.. hello.Encode(), 1, 2, 3]))!.ClusterId);
         Assert.Equal(new HandshakeResponse(1, 0, LogFormatRange.First), HandshakeResponse.Decode([1, 0]));
         Assert.Equal(7, HandshakeResponse.Decode(
-            [.. new HandshakeResponse(1, 0, LogFormatRange.First, new MemberIdentityInfo(7, [])).Encode(), 9, 9])?.IdentityInfo?.RunId);
+            [.. new HandshakeResponse(1, 0, LogFormatRange.First, new MemberIdentityInfo(7, [])).Encode(), 9, 9])?.IdentityInfo?.ProcessInstanceId);
     }
 
     [Fact]
@@ -147,7 +147,7 @@ public sealed class FrameTests
         byte[] orderly = new byte[100_000];
         byte[] random = new byte[100_000];
         new SplittableRandom(1).NextBytes(random);
-        WireFormat agreed = Form with { Features = WireFormat.Compression };
+        WireFormat agreed = Form with { Features = WireFormat.CompressionFlag };
         Assert.InRange(LengthOf(agreed, orderly), 1, 1000);
         Assert.Equal(Frame.HeaderBytes + 100_000, LengthOf(agreed, random));
         Assert.Equal(Frame.HeaderBytes + 100_000, LengthOf(Form, orderly));
@@ -158,7 +158,7 @@ public sealed class FrameTests
             FrameBuffer buffer = new();
             buffer.Begin();
             buffer.Write(body);
-            buffer.End(FrameKind.Messages, format, compressFromBytes: 100);
+            buffer.End(FrameKind.Messages, format, compressionThresholdBytes: 100);
             return buffer.Length;
         }
     }
@@ -196,7 +196,7 @@ public sealed class FrameTests
         Assert.Empty(buffer);
     }
 
-    private static Handshake Hello() => new()
+    private static HandshakeRequest Hello() => new()
     {
         ClusterId = "orders",
         From = new NodeId(1),

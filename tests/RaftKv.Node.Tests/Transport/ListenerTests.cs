@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="Workers.OtherListeners"/>: the addresses that a node listens on.</summary>
+/// <summary>Source: <see cref="Workers.AdditionalListenSockets"/>: the addresses that a node listens on.</summary>
 public sealed class ListenerTests
 {
     [Theory]

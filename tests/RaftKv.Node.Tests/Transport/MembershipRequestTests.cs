@@ -36,7 +36,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
     [Fact]
     public void A_response_round_trips_and_random_bytes_do_not_throw()
     {
-        MembershipResponse response = new(MembershipVerdict.NotLeader, new NodeId(3), "db3:7003", "Member 2 does not lead.");
+        MembershipResponse response = new(MembershipResponseStatus.NotLeader, new NodeId(3), "db3:7003", "Member 2 does not lead.");
         Assert.Equal(response, MembershipResponse.Decode(response.Encode()));
         SplittableRandom random = new(5);
         for (int round = 0; round < 2000; round++)
@@ -62,7 +62,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
             MembershipCallResult reply = await outsider.RequestMembershipAsync(
                 NodeId.None, two.Address, new MembershipRequest(default, change), Token);
             bool isOwnAddition = change.IsAdditionOf(new NodeId(4));
-            Assert.Equal(isOwnAddition ? MembershipVerdict.Done : null, reply.Response?.Verdict);
+            Assert.Equal(isOwnAddition ? MembershipResponseStatus.Done : null, reply.Response?.Status);
             if (!isOwnAddition)
                 Assert.Contains("only request to be added itself", reply.Reason, StringComparison.Ordinal);
         }
@@ -147,7 +147,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
             _wasRequested.TrySetResult();
             if (IsSilent)
                 await new TaskCompletionSource().Task;
-            return new MembershipResponse(MembershipVerdict.Done, new NodeId(2), "", "");
+            return new MembershipResponse(MembershipResponseStatus.Done, new NodeId(2), "", "");
         }
     }
 }

@@ -6,7 +6,9 @@ using RaftKv.Testing.Network;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>What counts as evidence that a peer's process is gone. Source: <see cref="InboundPeer"/>, <see cref="PeerSender"/>.</summary>
+/// <summary>
+/// What counts as evidence that a peer's process is gone. Source: <see cref="InboundConnectionTracker"/>, <see cref="PeerSender"/>.
+/// </summary>
 public sealed class PeerGoneTests
 {
     [Theory]

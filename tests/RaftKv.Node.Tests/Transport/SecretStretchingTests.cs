@@ -35,7 +35,7 @@ public sealed class SecretStretchingTests
         byte[] nonce = new byte[32];
         Assert.Empty((await RespondAsync(options, nonce)).Proof);
 
-        options.LegacyProofPolicy.LegacyMemberSeen();
+        options.LegacyAuthentication.OnLegacyMemberSeen();
         (byte[] theirs, byte[] proof) = await RespondAsync(options, nonce);
 
         Assert.Equal(Prove(Plain, "raftkv connects", theirs, nonce), proof);
@@ -48,9 +48,9 @@ public sealed class SecretStretchingTests
     {
         ManualTime time = new();
         time.Advance(TimeSpan.FromSeconds(1));
-        LegacyProofPolicy proofs = new(time);
+        LegacyAuthenticationPolicy proofs = new(time);
         if (hasPeer)
-            proofs.CurrentMemberSeen();
+            proofs.OnUpgradedMemberSeen();
         Assert.False(proofs.IsAllowed(ConnectionPurpose.Discovery));
 
         time.Advance(TimeSpan.FromSeconds(10));
@@ -83,7 +83,8 @@ public sealed class SecretStretchingTests
     [InlineData("xxxxxxxxxxxxxxxx", true)]
     [InlineData("q0Zr$7{Lm}9+vT2/8bWcE4hN", false)]
     [InlineData(Secret, false)]
-    public void Placeholder_secrets_are_detected(string secret, bool isPlaceholder) => Assert.Equal(isPlaceholder, SecretCheck.IsPlaceholder(secret));
+    public void Placeholder_secrets_are_detected(string secret, bool isPlaceholder) =>
+        Assert.Equal(isPlaceholder, PlaceholderSecretDetector.IsPlaceholder(secret));
 
     private static TcpTransportOptions Options() => new()
     {
@@ -97,7 +98,7 @@ public sealed class SecretStretchingTests
         using Socket listener = Loopback.Bind();
         listener.Listen();
         Task dialing = Task.Run(() =>
-            new Connector(options, () => "").Connect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default));
+            new PeerConnector(options, () => "").Connect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default));
         await using NetworkStream stream = new(await listener.AcceptAsync(), ownsSocket: true);
         byte[] theirs = await ReceiveAsync(stream);
         await SendAsync(stream, nonce);

@@ -8,7 +8,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="SecretHandshake"/>; docs/internals/wire.md, Shared secret.</summary>
+/// <summary>Source: <see cref="SharedSecretHandshake"/>; docs/internals/wire.md, Shared secret.</summary>
 public sealed class SharedSecretTests : IAsyncDisposable
 {
     private const int RefusedEvent = 23;
@@ -47,7 +47,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
     {
         TcpMember one = Member(1, requested, secure: false);
         one.Start();
-        Connector connector = new(Options(shown), () => "");
+        PeerConnector connector = new(Options(shown), () => "");
         (PeerConnection? connection, string reported) =
             await Task.Run(() => connector.Connect(one.Id, one.Address, ConnectionPurpose.Messages, default), Token);
         Assert.Null(connection);
@@ -62,7 +62,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
     {
         using Socket listener = Loopback.Bind();
         listener.Listen();
-        Connector connector = new(Options(Secret), () => "");
+        PeerConnector connector = new(Options(Secret), () => "");
         Task<(PeerConnection? Connection, string Reported)> connecting =
             Task.Run(() => connector.Connect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default), Token);
         using Socket echo = await listener.AcceptAsync(Token);
@@ -85,7 +85,8 @@ public sealed class SharedSecretTests : IAsyncDisposable
     [InlineData("192.0.2.1", Secret, false)]
     public void A_non_loopback_listener_without_a_secret_or_certificates_is_open_to_any_client(string address, string? secret, bool isOpen) =>
         Assert.Equal(
-            isOpen, PeerListener.AllowsUnauthenticated(new IPEndPoint(IPAddress.Parse(address), 1), new RaftNodeOptions { SharedSecret = secret }));
+            isOpen, PeerListenSocketFactory.AllowsUnauthenticated(
+                new IPEndPoint(IPAddress.Parse(address), 1), new RaftNodeOptions { SharedSecret = secret }));
 
     public async ValueTask DisposeAsync()
     {

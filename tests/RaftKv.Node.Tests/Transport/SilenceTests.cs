@@ -9,7 +9,7 @@ using RaftKv.Testing.Network;
 namespace RaftKv.Node.Tests.Transport;
 
 /// <summary>
-/// Source: <see cref="Keepalive"/>, <see cref="SnapshotFetch"/>, <see cref="SocketDialer"/>: a dead peer is distinguished from a slow one.
+/// Source: <see cref="KeepaliveMonitor"/>, <see cref="SnapshotFetcher"/>, <see cref="SocketDialer"/>: a dead peer is distinguished from a slow one.
 /// </summary>
 public sealed class SilenceTests : IAsyncDisposable
 {
@@ -65,7 +65,7 @@ public sealed class SilenceTests : IAsyncDisposable
     public async Task An_idle_connection_to_a_build_without_keepalives_stays_open()
     {
         TcpMember one = Open(new TcpMember(1) { SilenceTimeout = Short });
-        TcpMember two = Open(new TcpMember(2) { Features = WireFormat.FeaturesKnown & ~WireFormat.Keepalive });
+        TcpMember two = Open(new TcpMember(2) { Features = WireFormat.SupportedFeatures & ~WireFormat.KeepaliveFlag });
         TcpMember three = Open(new TcpMember(3));
         (FaultProxy toTwo, FaultProxy toThree) = (Open(new FaultProxy(two.Address, seed: 1)), Open(new FaultProxy(three.Address, seed: 1)));
         two.Start((1, one.Address));
@@ -83,7 +83,7 @@ public sealed class SilenceTests : IAsyncDisposable
     [Fact]
     public async Task A_fetch_from_a_frozen_member_fails_long_before_the_stall_timeout()
     {
-        PatternSnapshotSource source = new(99, Position, 8 * SnapshotChunk.BytesMax);
+        PatternSnapshotSource source = new(99, Position, 8 * SnapshotChunkCodec.BytesMax);
         TcpMember one = Open(new TcpMember(1) { SilenceTimeout = Short, HandshakeTimeout = 5 * Short, SnapshotStallTimeout = TimeSpan.FromHours(1) });
         TcpMember two = Open(new TcpMember(2) { Snapshots = source });
         FaultProxy proxy = Open(new FaultProxy(two.Address, seed: 1));
@@ -98,7 +98,7 @@ public sealed class SilenceTests : IAsyncDisposable
     public async Task A_fetch_waits_for_a_responsive_member_with_a_slow_disk()
     {
         using ManualResetEventSlim disk = new();
-        PatternSnapshotSource source = new(99, Position, 2 * SnapshotChunk.BytesMax) { Reading = _ => disk.Wait(Until.WaitLimit) };
+        PatternSnapshotSource source = new(99, Position, 2 * SnapshotChunkCodec.BytesMax) { Reading = _ => disk.Wait(Until.WaitLimit) };
         TcpMember one = Open(new TcpMember(1) { SilenceTimeout = 3 * Short, Features = 0 });
         TcpMember two = Open(new TcpMember(2) { Snapshots = source });
         FaultProxy proxy = Open(new FaultProxy(two.Address, seed: 1));

@@ -36,8 +36,8 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    [InlineData(SnapshotChunk.BytesMax)]
-    [InlineData(SnapshotChunk.BytesMax + 1)]
+    [InlineData(SnapshotChunkCodec.BytesMax)]
+    [InlineData(SnapshotChunkCodec.BytesMax + 1)]
     public async Task Snapshots_of_any_length_arrive_even_if_the_length_is_unknown_in_advance(long length)
     {
         PatternSnapshotSource source = new(5, Position, length) { SaysLength = false };
@@ -58,13 +58,13 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         two.Start((1, one.Address));
         TcpTransport transport = one.Start((2, two.Address));
         PatternSnapshotSink first = new();
-        first.Writing = end => _ = end > 3 * SnapshotChunk.BytesMax + 100_000 ? throw new IOException("the disk is full") : end;
+        first.Writing = end => _ = end > 3 * SnapshotChunkCodec.BytesMax + 100_000 ? throw new IOException("the disk is full") : end;
         transport.FetchSnapshot(Group, Order(), first);
         Assert.Equal("the disk is full", await Ended(first));
         PatternSnapshotSink second = new(first.Holding);
         transport.FetchSnapshot(Group, Order(), second);
         Assert.Null(await Ended(second));
-        Assert.Equal([3 * SnapshotChunk.BytesMax], second.Begins);
+        Assert.Equal([3 * SnapshotChunkCodec.BytesMax], second.Begins);
         Assert.Equal(1, _source.Opened);
     }
 
@@ -85,7 +85,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source });
         two.Start((1, one.Address));
-        PatternSnapshotSink sink = new(new SnapshotHolding(98, SnapshotChunk.BytesMax));
+        PatternSnapshotSink sink = new(new SnapshotHolding(98, SnapshotChunkCodec.BytesMax));
         one.Start((2, two.Address)).FetchSnapshot(Group, Order(), sink);
         Assert.Null(await Ended(sink));
         Assert.Equal([0], sink.Begins);
@@ -149,7 +149,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     public void The_rate_limit_delays_bytes_beyond_the_rate()
     {
         ManualTime time = new();
-        RateLimit limit = new(1000, time);
+        ByteRateLimiter limit = new(1000, time);
         Assert.Equal(TimeSpan.Zero, limit.Reserve(500));
         Assert.Equal(TimeSpan.FromMilliseconds(500), limit.Reserve(500));
         time.Advance(TimeSpan.FromMilliseconds(100));

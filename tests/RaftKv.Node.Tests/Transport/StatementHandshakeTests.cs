@@ -27,16 +27,16 @@ public sealed class StatementHandshakeTests
     [Fact]
     public async Task Members_disconnect_when_they_later_find_that_they_belong_to_different_clusters()
     {
-        MemberRegister first = Register(1, identity: 0);
-        MemberRegister second = Register(2, identity: 0);
+        ClusterIdentityTracker first = Register(1, identity: 0);
+        ClusterIdentityTracker second = Register(2, identity: 0);
         await using TcpMember one = new(1) { Register = first };
         await using TcpMember two = new(2) { Register = second };
         one.Start((2, two.Address));
         two.Start((1, one.Address));
         await Until.True(() => one.Log.Lines(22).Length == 1 && two.Log.Lines(22).Length == 1, "they are connected both ways");
 
-        first.Commit(default, Configuration.Parse(Identified + "7"), incarnation: 1);
-        second.Commit(default, Configuration.Parse(Identified + "8"), incarnation: 2);
+        first.OnConfigurationCommitted(default, Configuration.Parse(Identified + "7"), incarnation: 1);
+        second.OnConfigurationCommitted(default, Configuration.Parse(Identified + "8"), incarnation: 2);
 
         await Until.True(() => IsRefused(one) && IsRefused(two), "both say why");
     }
@@ -44,12 +44,12 @@ public sealed class StatementHandshakeTests
     private static bool IsRefused(TcpMember member) => member.Log.Lines(23).Concat(member.Log.Lines(21))
         .Any(line => line.Contains("members 1 and 2 belong to two different clusters", StringComparison.Ordinal));
 
-    private static MemberRegister Register(long id, long identity)
+    private static ClusterIdentityTracker Register(long id, long identity)
     {
-        MemberRegister register = new(new NodeId(id), "orders", processId: id);
+        ClusterIdentityTracker register = new(new NodeId(id), "orders", processInstanceId: id);
         Configuration members = Configuration.Parse(identity == 0 ? "voters=(1 2) incarnations=(1:1 2:2) format=2.1" : Identified + identity);
         register.OnConfigurationChanged(default, members);
-        register.Commit(default, members, incarnation: id);
+        register.OnConfigurationCommitted(default, members, incarnation: id);
         return register;
     }
 }

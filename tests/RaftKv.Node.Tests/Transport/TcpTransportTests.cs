@@ -23,7 +23,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    private static readonly WireFormat Form = WireFormat.OfHandshake("orders") with { Version = WireFormat.VersionMax };
+    private static readonly WireFormat Form = WireFormat.ForHandshake("orders") with { Version = WireFormat.VersionMax };
 
     private readonly RecordingLogger _log = new();
     private readonly RecordingReceiver _atOne = new();
@@ -235,7 +235,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         EndPoint address = Loopback.AddressOf(_socketTwo);
         WorkerPool threads = new("sender test", 2);
         using PeerSender sender =
-            new(options, Two, address, new Connector(options, () => ""), new QueueBudget(1024 * 1024), _atOne, threads);
+            new(options, Two, address, new PeerConnector(options, () => ""), new SendQueueMemoryLimiter(1024 * 1024), _atOne, threads);
         threads.Add(sender.Run);
         await Until.True(() => sender.Formats is not null, "the members are connected");
         Task requesting = Task.Run(
@@ -262,43 +262,43 @@ public sealed class TcpTransportTests : IAsyncDisposable
     [Fact]
     public void A_full_queue_rejects_a_message()
     {
-        int bytes = FrameBuffer.BytesOf(Beat(One, Two, 1));
-        QueueBudget room = new(2 * bytes - 1);
-        PeerQueue queue = new(room);
+        int bytes = FrameBuffer.EncodedSize(Beat(One, Two, 1));
+        SendQueueMemoryLimiter room = new(2 * bytes - 1);
+        PeerSendQueue queue = new(room);
         Assert.True(queue.TryAdd(Beat(One, Two, 1)));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
         FrameBuffer portion = Assert.Single(queue.Take(out _, out _));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
-        Assert.Equal(bytes, room.Used);
+        Assert.Equal(bytes, room.UsedBytes);
         queue.Return(portion);
-        Assert.Equal(0, room.Used);
+        Assert.Equal(0, room.UsedBytes);
         Assert.True(queue.TryAdd(Beat(One, Two, 3)));
     }
 
     [Fact]
     public void A_stuck_peer_uses_only_its_own_share_and_a_removed_peer_frees_it()
     {
-        int bytes = FrameBuffer.BytesOf(Beat(One, Two, 1));
-        QueueBudget room = new(10 * bytes);
+        int bytes = FrameBuffer.EncodedSize(Beat(One, Two, 1));
+        SendQueueMemoryLimiter room = new(10 * bytes);
         room.SetPeerCount(2);
-        PeerQueue stuck = new(room);
-        PeerQueue other = new(room);
+        PeerSendQueue stuck = new(room);
+        PeerSendQueue other = new(room);
         Assert.Equal(5, Enumerable.Range(0, 100).Count(n => stuck.TryAdd(Beat(One, Two, n))));
         Assert.Equal(5, Enumerable.Range(0, 100).Count(n => other.TryAdd(Beat(One, Two, n))));
-        Assert.Equal(10 * bytes, room.Used);
+        Assert.Equal(10 * bytes, room.UsedBytes);
         FrameBuffer taken = Assert.Single(stuck.Take(out _, out _));
         stuck.Close();
-        Assert.Equal(5 * bytes, room.Used);
+        Assert.Equal(5 * bytes, room.UsedBytes);
         stuck.Return(taken);
         Assert.False(stuck.TryAdd(Beat(One, Two, 1)));
         other.Clear();
-        Assert.Equal(0, room.Used);
+        Assert.Equal(0, room.UsedBytes);
     }
 
     [Fact]
     public void An_empty_queue_accepts_a_message_that_is_larger_than_its_share()
     {
-        PeerQueue queue = new(new QueueBudget(1));
+        PeerSendQueue queue = new(new SendQueueMemoryLimiter(1));
         Assert.True(queue.TryAdd(Beat(One, Two, 1)));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
     }
@@ -333,8 +333,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
     private async Task<Socket> IntroducedAsync(NodeId from, byte versionMin = 1, byte versionMax = 1)
     {
         Socket socket = await Loopback.ConnectAsync(Loopback.AddressOf(_socketTwo));
-        FrameBuffer hello = new(WireFormat.OfHandshake("orders"));
-        hello.Add(FrameKind.Hello, new Handshake
+        FrameBuffer hello = new(WireFormat.ForHandshake("orders"));
+        hello.Add(FrameKind.Hello, new HandshakeRequest
         {
             ClusterId = "orders",
             From = from,

@@ -80,7 +80,7 @@ public sealed class TlsTests : IAsyncDisposable
     public async Task A_client_without_tls_is_refused_with_the_reason()
     {
         (TcpMember two, _) = await PairAsync();
-        Connector plain = new(Options(null), () => "");
+        PeerConnector plain = new(Options(null), () => "");
         (PeerConnection? connection, string reported) = await Task.Run(() => plain.Connect(two.Id, two.Address, ConnectionPurpose.Messages, default));
         Assert.Null(connection);
         Assert.Equal("it refused us: it does not speak TLS", reported);
@@ -274,7 +274,7 @@ public sealed class TlsTests : IAsyncDisposable
     };
 
     private static Task<(PeerConnection? Connection, string Reason)> ConnectAsync(TransportCertificates shown, TcpMember to) =>
-        Task.Run(() => new Connector(Options(new SettableCertificates(shown)), () => "")
+        Task.Run(() => new PeerConnector(Options(new SettableCertificates(shown)), () => "")
             .Connect(to.Id, to.Address, ConnectionPurpose.Messages, default));
 
     private TcpMember Member(TcpMember member)

@@ -125,7 +125,7 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
     [Fact]
     public void A_complete_header_is_found_among_other_bytes_and_a_partial_one_is_not()
     {
-        WireFormat format = WireFormat.OfHandshake("orders") with { Version = WireFormat.VersionMax };
+        WireFormat format = WireFormat.ForHandshake("orders") with { Version = WireFormat.VersionMax };
         byte[] frame = SealedFrame(100);
         byte[] beginnings = [.. frame[..3], .. frame[..7], .. new byte[20], .. frame[..4]];
         Assert.False(Frame.ContainsHeader(beginnings, format));
@@ -136,8 +136,8 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
     [Fact]
     public void The_backoff_doubles_up_to_a_second_and_differs_between_members()
     {
-        Backoff one = Backoff.ForMembers(1);
-        Backoff two = Backoff.ForMembers(2);
+        Backoff one = Backoff.ForPeerReconnects(1);
+        Backoff two = Backoff.ForPeerReconnects(2);
         List<double> pauses = [];
         int equal = 0;
         for (int i = 0; i < 20; i++)
@@ -162,8 +162,8 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
         NodeId self, TcpMember to, ConnectionPurpose purpose = ConnectionPurpose.Messages)
     {
         Socket socket = await Loopback.ConnectAsync(to.Address);
-        FrameBuffer hello = new(WireFormat.OfHandshake("orders"));
-        hello.Add(FrameKind.Hello, new Handshake
+        FrameBuffer hello = new(WireFormat.ForHandshake("orders"));
+        hello.Add(FrameKind.Hello, new HandshakeRequest
         {
             ClusterId = "orders",
             From = self,
@@ -177,7 +177,7 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
     private static byte[] SealedFrame(int bytes)
     {
         byte[] frame = new byte[bytes];
-        Frame.WriteHeader(frame, FrameKind.Messages, WireFormat.OfHandshake("orders") with { Version = WireFormat.VersionMax });
+        Frame.WriteHeader(frame, FrameKind.Messages, WireFormat.ForHandshake("orders") with { Version = WireFormat.VersionMax });
         return frame;
     }
 

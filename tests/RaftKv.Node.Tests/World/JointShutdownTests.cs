@@ -34,14 +34,14 @@ public sealed class JointShutdownTests
     {
         SimulatedCluster cluster = Settled(1);
         Drain([.. cluster.Nodes]);
-        Dictionary<SimulatedNode, DrainedInput> drained = cluster.Nodes.ToDictionary(node => node, _ => new DrainedInput());
+        Dictionary<SimulatedNode, DrainCompletedInput> drained = cluster.Nodes.ToDictionary(node => node, _ => new DrainCompletedInput());
         foreach (SimulatedNode node in cluster.Nodes)
             node.PostInput(drained[node]);
         cluster.Run(2 * Second);
 
-        Assert.Equal([cluster.Leader], cluster.Nodes.Where(node => drained[node].MayClose.IsCompleted));
+        Assert.Equal([cluster.Leader], cluster.Nodes.Where(node => drained[node].WhenSafeToClose.IsCompleted));
         cluster.Leader!.Stop();
-        cluster.RunUntil(() => drained.Values.All(input => input.MayClose.IsCompleted), Second / 10);
+        cluster.RunUntil(() => drained.Values.All(input => input.WhenSafeToClose.IsCompleted), Second / 10);
     }
 
     [Fact]
@@ -50,9 +50,9 @@ public sealed class JointShutdownTests
         SimulatedCluster cluster = Settled(1);
         (SimulatedNode early, SimulatedNode[] late) = (cluster.Leader!, Followers(cluster));
         Drain(early);
-        DrainedInput closing = new();
+        DrainCompletedInput closing = new();
         early.PostInput(closing);
-        cluster.RunUntil(() => closing.MayClose.IsCompleted && cluster.Leader is { } next && next != early);
+        cluster.RunUntil(() => closing.WhenSafeToClose.IsCompleted && cluster.Leader is { } next && next != early);
         cluster.Leader!.TransferLeadership(early.Id);
         cluster.RunUntil(() => cluster.Leader == early);
         Drain(late);
@@ -131,13 +131,13 @@ public sealed class JointShutdownTests
     [Fact]
     public void A_shutdown_notice_matches_the_wire_format_and_malformed_notices_are_rejected()
     {
-        ShutdownNotice notice = new(9, ShutdownPhase.Drained);
+        ShutdownAnnouncement notice = new(9, ShutdownPhase.Drained);
         byte[] bytes = notice.Encode();
 
         Assert.Equal("03020900000000000000", Convert.ToHexString(bytes));
-        Assert.Equal(notice, ShutdownNotice.Decode([.. bytes, 1]));
-        Assert.Null(ShutdownNotice.Decode([3, 5, .. bytes[2..]]));
-        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(ShutdownNotice.Decode(bytes.AsSpan(0, length))));
+        Assert.Equal(notice, ShutdownAnnouncement.Decode([.. bytes, 1]));
+        Assert.Null(ShutdownAnnouncement.Decode([3, 5, .. bytes[2..]]));
+        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(ShutdownAnnouncement.Decode(bytes.AsSpan(0, length))));
     }
 
     private static void WriteAt(SimulatedCluster cluster, SimulatedNode node)
@@ -147,7 +147,7 @@ public sealed class JointShutdownTests
         Assert.NotNull(write.Result);
     }
 
-    private static void Drain(params SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.PostInput(new DrainInput(GraceTicks)));
+    private static void Drain(params SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.PostInput(new DrainStartedInput(GraceTicks)));
 
     private static void Stop(SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.Stop());
 }

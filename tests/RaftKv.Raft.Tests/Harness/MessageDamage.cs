@@ -30,7 +30,7 @@ internal static class MessageDamage
             bool isElsewhere = damage.Field == nameof(Message.Group) || damage.Copy.From.Value < 1 || damage.Copy.From == message.To
                 || damage.Copy.To != message.To;
             bool isFar = damage.Copy.Term.Value < 0 || damage.Copy.Term.Value > 1L << 49;
-            if (isElsewhere || isFar || !MessageRules.IsWellFormed(damage.Copy))
+            if (isElsewhere || isFar || !MessageValidator.IsWellFormed(damage.Copy))
                 yield return damage;
         }
     }

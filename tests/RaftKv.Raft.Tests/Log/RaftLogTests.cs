@@ -15,10 +15,10 @@ public sealed class RaftLogTests
         log.TruncateFrom(new LogIndex(2));
         Append(log, 2, 1);
         Assert.Equal(1, TakeUnwritten(log, 2).Length);
-        log.Persisted(1);
-        Assert.Equal(new LogIndex(1), log.Durable);
-        log.Persisted(2);
-        Assert.Equal(new LogIndex(2), log.Durable);
+        log.OnPersisted(1);
+        Assert.Equal(new LogIndex(1), log.DurableIndex);
+        log.OnPersisted(2);
+        Assert.Equal(new LogIndex(2), log.DurableIndex);
     }
 
     [Fact]
@@ -53,10 +53,10 @@ public sealed class RaftLogTests
         Append(log, 1, 3 * EntryChunk.EntriesMax);
         TakeUnwritten(log, 1);
         log.ShrinkWindow(0, log.LastIndex);
-        Assert.Equal(new LogIndex(1), log.WindowFirst);
-        log.Persisted(1);
+        Assert.Equal(new LogIndex(1), log.FirstInMemory);
+        log.OnPersisted(1);
         log.ShrinkWindow(0, new LogIndex(EntryChunk.EntriesMax));
-        Assert.Equal(new LogIndex(EntryChunk.EntriesMax + 1), log.WindowFirst);
+        Assert.Equal(new LogIndex(EntryChunk.EntriesMax + 1), log.FirstInMemory);
         log.ShrinkWindow(0, log.LastIndex);
         Assert.False(log.InWindow(log.LastIndex));
         Assert.Equal(0, log.BytesInMemory);
@@ -69,12 +69,12 @@ public sealed class RaftLogTests
         Append(log, 1, 10);
         long bytes = log.UncommittedBytes;
         TakeUnwritten(log, 1);
-        log.Persisted(1);
+        log.OnPersisted(1);
         log.ShrinkWindow(0, log.LastIndex);
         Assert.Equal((0, bytes), (log.BytesInMemory, log.UncommittedBytes));
-        log.CommittedTo(new LogIndex(5));
+        log.OnCommitted(new LogIndex(5));
         Assert.Equal(bytes, log.UncommittedBytes);
-        log.CommittedTo(log.LastIndex);
+        log.OnCommitted(log.LastIndex);
         Assert.Equal(0, log.UncommittedBytes);
     }
 
@@ -86,7 +86,7 @@ public sealed class RaftLogTests
         for (int i = 1; i <= 100; i++)
             log.Append(new Entry(new LogPosition(new Term(1), new LogIndex(i)), EntryKind.Command, new byte[10_000]));
         TakeUnwritten(log, 1);
-        log.Persisted(1);
+        log.OnPersisted(1);
         log.ShrinkWindow(100_000, log.LastIndex);
         Assert.InRange(log.BytesInMemory, 60_000, 100_000);
     }

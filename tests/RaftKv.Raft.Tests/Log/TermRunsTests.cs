@@ -14,18 +14,18 @@ public sealed class TermRunsTests
     [Fact]
     public void LastNotAbove_skips_whole_terms_above_the_limit()
     {
-        TermRuns runs = new(LogPosition.Zero, [At(1, 1), At(4, 4), At(6, 7)], new LogIndex(9));
-        Assert.Equal(At(6, 9), runs.LastNotAbove(At(7, 20)));
-        Assert.Equal(At(4, 6), runs.LastNotAbove(At(5, 9)));
-        Assert.Equal(At(4, 5), runs.LastNotAbove(At(4, 5)));
-        Assert.Equal(At(1, 3), runs.LastNotAbove(At(3, 9)));
-        Assert.Equal(LogPosition.Zero, runs.LastNotAbove(At(0, 9)));
+        LogTermMap runs = new(LogPosition.Zero, [At(1, 1), At(4, 4), At(6, 7)], new LogIndex(9));
+        Assert.Equal(At(6, 9), runs.LastPossibleMatch(At(7, 20)));
+        Assert.Equal(At(4, 6), runs.LastPossibleMatch(At(5, 9)));
+        Assert.Equal(At(4, 5), runs.LastPossibleMatch(At(4, 5)));
+        Assert.Equal(At(1, 3), runs.LastPossibleMatch(At(3, 9)));
+        Assert.Equal(LogPosition.Zero, runs.LastPossibleMatch(At(0, 9)));
     }
 
     [Fact]
     public void Compaction_keeps_the_term_of_the_base_and_nothing_before_it()
     {
-        TermRuns runs = new(LogPosition.Zero, [At(1, 1), At(4, 4)], new LogIndex(9));
+        LogTermMap runs = new(LogPosition.Zero, [At(1, 1), At(4, 4)], new LogIndex(9));
         runs.CompactTo(At(1, 3));
         Assert.Null(runs.TermAt(new LogIndex(2)));
         Assert.Equal(new Term(1), runs.TermAt(new LogIndex(3)));
@@ -39,7 +39,7 @@ public sealed class TermRunsTests
 
     private static void AgreesWithList(int[] moves)
     {
-        TermRuns runs = new(LogPosition.Zero, [], LogIndex.Zero);
+        LogTermMap runs = new(LogPosition.Zero, [], LogIndex.Zero);
         List<long> list = [0];
         int first = 0;
         foreach (int move in moves)
@@ -66,7 +66,7 @@ public sealed class TermRunsTests
         }
     }
 
-    private static void RequireEqual(TermRuns runs, List<long> list, int first)
+    private static void RequireEqual(LogTermMap runs, List<long> list, int first)
     {
         Assert.Equal(list.Count - 1, runs.Last.Value);
         for (int i = 0; i < list.Count + 1; i++)
@@ -76,7 +76,7 @@ public sealed class TermRunsTests
             int expected = list.Count - 1;
             while (expected > first && list[expected] > term)
                 expected--;
-            Assert.Equal(At(list[expected], expected), runs.LastNotAbove(At(term, list.Count)));
+            Assert.Equal(At(list[expected], expected), runs.LastPossibleMatch(At(term, list.Count)));
         }
     }
 }

@@ -13,7 +13,7 @@ public sealed class ProposalDeduplicatorTests
     [InlineData(long.MaxValue)]
     public void Any_request_ID_is_accepted_only_once(long requestId)
     {
-        RequestWindow window = new();
+        SeenRequestIdWindow window = new();
         Assert.True(window.TryMarkSeen(requestId));
         Assert.False(window.TryMarkSeen(requestId));
     }
@@ -21,7 +21,7 @@ public sealed class ProposalDeduplicatorTests
     [Fact]
     public void The_largest_request_IDs_are_accepted_without_overflow()
     {
-        RequestWindow window = new();
+        SeenRequestIdWindow window = new();
         for (long requestId = long.MaxValue - 3; requestId > 0; requestId++)
             Assert.True(window.TryMarkSeen(requestId));
         Assert.False(window.TryMarkSeen(long.MaxValue - 3));

@@ -141,7 +141,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     public void Observe(TestMember member)
     {
         RaftCore core = member.Core;
-        LogIndex durable = core.Protocol.Log.Durable;
+        LogIndex durable = core.Protocol.Log.DurableIndex;
         bool isHeld = core.Protocol.Log.TermAt(durable) is not { } durableTerm || member.Disk.Holds(new LogPosition(durableTerm, durable));
         Require(isHeld, "what a member calls durable is on its disk");
         if (core.Role == Role.Leader)

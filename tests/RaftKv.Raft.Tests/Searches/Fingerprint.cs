@@ -15,10 +15,11 @@ internal sealed class Fingerprint
 {
     // Constants, pools, scratch buffers, and the parts' references to the protocol that contains them.
     private static readonly Type[] IgnoredTypes =
-        [typeof(RaftOptions), typeof(MessagePool), typeof(ChunkPool), typeof(ReadyOutbox), typeof(Ack[]), typeof(Protocol)];
+        [typeof(RaftOptions), typeof(MessagePool), typeof(EntryChunkPool), typeof(ReadyOutbox), typeof(Ack[]), typeof(Protocol)];
 
     // Reference counts, and the serial numbers of Readys and reads. They grow with every duplicate message, so no state would ever repeat.
-    private static readonly string[] IgnoredFields = ["_pins", "<Number>k__BackingField"];
+    private static readonly string[] IgnoredFields =
+        ["_pinCount", "<Number>k__BackingField", "<ReadyNumber>k__BackingField", "<RequestNumber>k__BackingField"];
 
     private static readonly ConcurrentDictionary<Type, FieldInfo[]> Fields = [];
 

@@ -110,9 +110,9 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
         bool isChanged = !members.SequenceEqual(_members) || !voters.SequenceEqual(_voters);
         long erased = ((KeyValueStateMachine)leader.Machine!).Erasure.Revision;
         if (isChanged)
-            _cluster.FeatureExercised?.Invoke(Feature.Members);
+            _cluster.FeatureExercised?.Invoke(ExercisedFeature.Members);
         if (erased > _erasedRevision)
-            _cluster.FeatureExercised?.Invoke(Feature.Erasure);
+            _cluster.FeatureExercised?.Invoke(ExercisedFeature.Erasure);
         (_members, _voters, _term, _erasedRevision) = (members, voters, status.Term, Math.Max(erased, _erasedRevision));
         Format = Math.Max(Format, leader.Driver.ActiveFormat.Machine);
         _leaderSeenAt = workload.Now;
@@ -130,11 +130,11 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
         if (hasJumped)
             _jumpedClocks.Add(node.Id);
         if (build != node.ProcessFormats)
-            _cluster.FeatureExercised?.Invoke(Feature.Builds);
+            _cluster.FeatureExercised?.Invoke(ExercisedFeature.Builds);
         if (!_members.Contains(node.Id))
             return FaultClasses.None;
-        bool isSlow = conditions.DiskHangs || conditions.FlushMicros > 0 || conditions.DiskMicrosMax > _cluster.Options.DiskMicrosMax;
-        bool hasDiverged = !workload.TrackTrust(node).IsTrusted;
+        bool isSlow = conditions.DiskHangs || conditions.FlushDelayMicros > 0 || conditions.DiskMicrosMax > _cluster.Options.DiskMicrosMax;
+        bool hasDiverged = !workload.CreateTrustTracker(node).IsTrusted;
         return FlagIf(!node.IsWorking || boot != node.BootNumber, FaultClasses.Crash)
             | FlagIf(node.IsPaused, FaultClasses.Pause)
             | FlagIf(hasJumped || hasWrongRate, FaultClasses.Clock)

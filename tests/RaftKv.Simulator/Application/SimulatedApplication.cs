@@ -14,7 +14,7 @@ namespace RaftKv.Simulator.Application;
 /// The step <c>app name on</c> creates a workload, and <c>app name action</c> runs one of its actions. Once a member's state has been silently
 /// corrupted, the workloads keep running but their checks are off, because a replica may have acted on a wrong response.
 /// </remarks>
-internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKind[] kinds, FeatureCoverage? coverage) : IStoreApplication
+internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKind[] kinds, FeatureCoverage? coverage) : IApplicationWorkload
 {
     private const long FinishMicrosMax = 400 * FeatureWorkload.Second;
 
@@ -101,7 +101,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     }
 
     /// <summary>Records that an operation of a feature has taken effect.</summary>
-    public void MarkExercised(Feature feature)
+    public void MarkExercised(ExercisedFeature feature)
     {
         if (Environment.CurrentManagedThreadId != _threadId)
             Cluster.Violation ??= new SimulationException($"{feature} has left the simulation's thread.");
@@ -124,7 +124,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     /// <summary>Whether every call since a time had to succeed: the cluster was healthy, and the scenario has no limit that rejects calls.</summary>
     public bool MustServeSince(long micros) =>
         Monitor.IsHealthySince(micros) && StoreBytesMax == 0
-        && (workload.StoreFeatures & (StoreFeatures.FewSessions | StoreFeatures.TightBudget)) == 0;
+        && (workload.StoreFeatures & (StoreFeatures.FewSessions | StoreFeatures.TightMemoryBudget)) == 0;
 
     /// <summary>Returns a random running replica, or the given one if there is none.</summary>
     public Replica Pick(Replica fallback, SplittableRandom random) =>
@@ -137,7 +137,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             return false;
         Task task = CallAsync();
         if (replica.IsAlive)
-            await KeyValueWorkload.WaitOrExitAsync(task, replica.Node);
+            await KeyValueWorkload.WaitForTaskOrProcessExitAsync(task, replica.Node);
         if (task.Exception?.InnerException is { } failure)
             Cluster.TraceLine?.Invoke($"{Now,10} n{replica.Node.Id} fails a call: {failure.Message}");
         bool isAborted = replica.Aborting.IsCancellationRequested;
@@ -152,7 +152,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     public async Task RetryAsync(Func<Replica, Task> call)
     {
         while (Leader is not { } leader || !await TryAsync(leader, () => call(leader)))
-            await workload.PauseAsync(ScenarioRun.PollMicros);
+            await workload.PauseAsync(ScenarioRunner.PollMicros);
     }
 
     /// <summary>Reads the keys under a prefix with a linearizable read.</summary>
@@ -170,7 +170,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         {
             if (Now > end)
                 Fail($"{violation()} {secondsMax} s after the last fault.");
-            await workload.PauseAsync(ScenarioRun.PollMicros);
+            await workload.PauseAsync(ScenarioRunner.PollMicros);
         }
     }
 

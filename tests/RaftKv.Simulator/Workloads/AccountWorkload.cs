@@ -51,7 +51,7 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
         int id = ++_deposits;
         int index = await _objects[replica].ExecuteAsync<int>(new Account.Deposit(id, Fee: 0));
         _acknowledged.Add((id, index));
-        app.MarkExercised(Feature.Objects);
+        app.MarkExercised(ExercisedFeature.Objects);
     }
 
     private async Task<Account.Entry[]> QueryAsync(Replica replica)

@@ -42,7 +42,7 @@ internal sealed class BarrierWorkload(SimulatedApplication app) : FeatureWorkloa
         {
             arrived++;
             await caller.Store.Barriers.SignalAndWaitAsync(name, participants, Options);
-            app.MarkExercised(Feature.Barriers);
+            app.MarkExercised(ExercisedFeature.Barriers);
             app.Require(
                 ++passed <= arrived / participants * participants,
                 $"{passed} participants have passed {name}, which needs groups of {participants}, but only {arrived} have arrived.");

@@ -153,7 +153,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
             if (view.Get(KeyRange.Bytes(item.Key)) is null)
             {
                 _items.Remove(item);
-                _app.MarkExercised(Feature.Expiry);
+                _app.MarkExercised(ExercisedFeature.Expiry);
                 if (_app.Now < item.EarliestExpiry && monitor.ClockRatesAgree && (item.Lease != 0 || monitor.MeasuresDowntime))
                     _app.Fail($"{item} expired {(item.EarliestExpiry - _app.Now) / 1000} ms early.");
             }

@@ -22,7 +22,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     // A replica that is alone trusts its own clock after five seconds.
     private const long SoleReplicaMicrosMax = 4 * Second;
 
-    private static readonly KeyRange Registrations = KeyRange.Prefix($"{JobKeys.Root}{Name}/replicas/");
+    private static readonly KeyRange Registrations = KeyRange.Prefix($"{JobKeys.RootPrefix}{Name}/replicas/");
 
     // Both have a due time every two seconds: one at even seconds, and one at odd seconds.
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(2);
@@ -66,7 +66,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random)
     {
-        JobOperations operations = new(replica.Store, replica.Time);
+        JobAdministrator operations = new(replica.Store, replica.Time);
         switch (words)
         {
             case ["pause"]:
@@ -87,7 +87,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     public override void Poll()
     {
         _schedulers.RemoveAll(static entry => !entry.Replica.IsAlive || entry.Stop.IsCancellationRequested);
-        _ledger.Triggers.UnionWith(_schedulers.Select(static entry => entry.Scheduler.Snapshot?.Trigger).OfType<DateTimeOffset>());
+        _ledger.Triggers.UnionWith(_schedulers.Select(static entry => entry.Scheduler.Snapshot?.TriggerDueTime).OfType<DateTimeOffset>());
         app.Inspect(view =>
         {
             long[] registered = [.. view.Range(new RangeQuery { Key = Registrations.Start, RangeEnd = Registrations.End!.Value })
@@ -104,7 +104,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     {
         _isFinishing = true;
         await CompleteRolloutAsync();
-        await app.RetryAsync(static leader => new JobOperations(leader.Store, leader.Time).ResumeAsync(Name, default));
+        await app.RetryAsync(static leader => new JobAdministrator(leader.Store, leader.Time).ResumeAsync(Name, default));
         // A crashed replica's registration takes ten seconds to expire, and a new leader may extend it. Runs that were completed early are not
         // repeated, so the job may also rest until the correct time has passed them.
         await app.WaitUntilAsync(
@@ -125,21 +125,21 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     // The due time of an extra run is a reading of the operator's clock, in microseconds.
     private static bool IsScheduled(DateTimeOffset due) => due.Ticks % TimeSpan.TicksPerSecond == 0;
 
-    private async Task PauseAsync(JobOperations operations, Replica replica, int millis)
+    private async Task PauseAsync(JobAdministrator operations, Replica replica, int millis)
     {
         await operations.PauseAsync(Name, default);
         await replica.DelayAsync(millis);
-        if (await replica.Store.RangeAsync(KeyRange.Single(new JobKeys(Name).Paused)) is { Items: [var pause] } found)
+        if (await replica.Store.RangeAsync(KeyRange.Single(new JobKeys(Name).PausedKey)) is { Items: [var pause] } found)
             _ledger.Pauses.Add((pause.CreateRevision, found.Revision));
         await operations.ResumeAsync(Name, default);
     }
 
-    private async Task CancelAsync(JobOperations operations, Replica replica)
+    private async Task CancelAsync(JobAdministrator operations, Replica replica)
     {
         for (int polls = 0; polls < 10; polls++)
         {
             if (await operations.ListAsync(null, default) is { Jobs: [{ Run.FencingToken: var token }] }
-                && await operations.CancelRunAsync(Name, token, default) is { Outcome: JobChangeOutcome.Done })
+                && await operations.CancelRunAsync(Name, token, default) is { Outcome: JobOperationOutcome.Done })
             {
                 _ledger.Canceled.Add(token);
                 return;
@@ -184,7 +184,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
                 throw new IOException("The job fails.");
             attempt.HasReturned = true;
             _runsOnTime += _isFinishing && isScheduled && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _scheduleIndex ? 1 : 0;
-            app.MarkExercised(Feature.Jobs);
+            app.MarkExercised(ExercisedFeature.Jobs);
         }
         finally
         {

@@ -27,7 +27,7 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
     public static void Draw(WorkloadPlan plan)
     {
         plan.Enable();
-        plan.Repeat(plan.Random.Chance(0.25) ? 1 : 0, $"burst {WaiterAdmission.AdmittedMax + 8}");
+        plan.Repeat(plan.Random.Chance(0.25) ? 1 : 0, $"burst {WaiterConcurrencyLimiter.AdmittedMax + 8}");
         plan.Repeat(1 + plan.Random.Next(3), "burst 4");
         plan.Repeat(plan.Random.Next(2), "revoke");
     }
@@ -92,7 +92,7 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
 
     private void RecordHolder(Replica replica, LockHandle handle)
     {
-        app.MarkExercised(Feature.Locks);
+        app.MarkExercised(ExercisedFeature.Locks);
         app.Require(!_deletedTokens.Contains(handle.FencingToken), $"The waiter with token {handle.FencingToken} holds the lock without a key.");
         _holders.Add((replica, handle));
         // A holder whose lease is revoked is notified only after the next holder has the lock.
@@ -108,7 +108,7 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
     {
         await replica.DelayAsync(50);
         RangeOptions newerKeys = new() { SortBy = SortBy.CreateRevision, CreateRevisionMin = handle.FencingToken + 1 };
-        if ((await replica.Store.RangeAsync(KeyRange.Prefix($"{Name}/"), newerKeys)).Items.FirstOrDefault(ContenderKey.Matches) is not { } next)
+        if ((await replica.Store.RangeAsync(KeyRange.Prefix($"{Name}/"), newerKeys)).Items.FirstOrDefault(LockKeyMatcher.Matches) is not { } next)
             return;
         _revokedLeases.Add(next.Lease);
         await replica.Store.Leases.RevokeAsync(next.Lease);

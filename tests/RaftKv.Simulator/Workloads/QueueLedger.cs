@@ -46,7 +46,7 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
         app.Require(mayBeEarly || HasPassed(item.SentMicros, item.Delay), $"Item {item.Number} is delivered before its delay has passed.");
         // A reason proves that the previous attempt has given the item back, and has not merely lost it.
         if (!item.IsRetriedNow && long.TryParse(delivery.PreviousReason?.Split(' ')[^1], CultureInfo.InvariantCulture, out long failedAt))
-            app.Require(HasPassed(failedAt, options.DelayAfter(delivery.Attempt - 1)), $"Item {item.Number} is retried during its backoff.");
+            app.Require(HasPassed(failedAt, options.DelayAfterFailure(delivery.Attempt - 1)), $"Item {item.Number} is retried during its backoff.");
         item.Attempts.Add(delivery.FencingToken, delivery.Attempt);
         app.Require(delivery.Attempt <= options.AttemptsMax, $"Item {item.Number} gets attempt {delivery.Attempt}.");
         int restarts = item.Attempts.Values.Zip(item.Attempts.Values.Skip(1)).Count(static pair => pair.Second <= pair.First);

@@ -18,7 +18,7 @@ namespace RaftKv.Simulator.Workloads;
 internal sealed class QueueWorkload : FeatureWorkload
 {
     private static readonly JsonTypeInfo<int> IntType = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
-    private static readonly KeyRange PauseKey = new QueueKeys(Queue).Paused;
+    private static readonly KeyRange PauseKey = new QueueKeys(Queue).PausedKey;
 
     private readonly SimulatedApplication _app;
     private readonly SplittableRandom _random;
@@ -157,7 +157,7 @@ internal sealed class QueueWorkload : FeatureWorkload
     private async Task HandleAsync(Replica replica, QueueDelivery<int> delivery)
     {
         _ledger.RecordDelivery(delivery);
-        _app.MarkExercised(Feature.Queues);
+        _app.MarkExercised(ExercisedFeature.Queues);
         Item item = _ledger.Items[delivery.Value];
         bool fails = item.Attempts.Count <= item.Failures;
         delivery.CommitOnCompletion(Transaction.Always(Operation.Put($"{DonePrefix}{item.Number}/{delivery.FencingToken}", "")));

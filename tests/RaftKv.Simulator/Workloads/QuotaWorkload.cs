@@ -31,7 +31,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
     public static void Draw(WorkloadPlan plan)
     {
         // The Progress property demands that puts succeed throughout the run.
-        if (plan.Scenario.DemandsProgress)
+        if (plan.Scenario.RequiresProgress)
             return;
         plan.Enable();
         (bool fills, long atMicros) = (plan.Random.Chance(0.75), plan.DrawTime());
@@ -57,11 +57,11 @@ internal sealed class QuotaWorkload : FeatureWorkload
         foreach (Replica replica in _app.Replicas.Where(static candidate => candidate.Node.Machine is KeyValueStateMachine { Alarms.Count: > 0 }))
             _app.Require(replica.Store.Status.WriteRefusal is not null, $"Member {replica.Node.Id} refuses writes, and does not report it.");
         if (_hasFilled && _app.Leader?.Store.Status.WriteRefusal is not null)
-            _app.MarkExercised(Feature.Quota);
+            _app.MarkExercised(ExercisedFeature.Quota);
         if (_app.Now < _compactAt || !_app.Cluster.Nodes.Any(_app.Monitor.IsFull) || _app.Leader is not { } leader)
             return;
         _compactAt = _app.Now + Second;
-        _app.Workload.FailRunOnError(_app.TryAsync(leader, () => leader.Store.History.Policy.ReadLimit() > 0
+        _app.Workload.FailRunOnError(_app.TryAsync(leader, () => leader.Store.HistoryMonitor.Policy.ReadLimit() > 0
             ? Task.CompletedTask
             : _app.Workload.CompactAsync(leader.Node, leader.Store.Status.Revision)));
     }
@@ -86,7 +86,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
         }
         catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
         {
-            _app.MarkExercised(Feature.Quota);
+            _app.MarkExercised(ExercisedFeature.Quota);
             (_hasFilled, _consumeAt) = (true, _app.Now + random.Next(4 * Second));
         }
     }
@@ -94,7 +94,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
     // Writes more than the quota to one key. With the default history bound, the history must go before a write is refused.
     private async Task OverwriteAsync(KeyValueStore store, SplittableRandom random)
     {
-        if (store.History.Policy.CreateObjectsLimitRecord(usedBytes: 0) is not { } defaultBound)
+        if (store.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 0) is not { } defaultBound)
             return;
         long start = _app.Now;
         await store.Records.ChangeAsync([defaultBound]);
@@ -105,7 +105,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
         }
         catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
         {
-            bool mayTimeOut = _faultAt > start - Second || _app.Workload.StoreFeatures.HasFlag(StoreFeatures.TightBudget);
+            bool mayTimeOut = _faultAt > start - Second || _app.Workload.StoreFeatures.HasFlag(StoreFeatures.TightMemoryBudget);
             _app.Require(mayTimeOut, $"A write was refused although only history fills the store: {full.Message}");
         }
     }

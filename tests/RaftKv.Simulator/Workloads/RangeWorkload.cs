@@ -13,7 +13,7 @@ namespace RaftKv.Simulator.Workloads;
 /// </remarks>
 internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
 {
-    private const string SlotPrefix = BackupActions.CachePrefix + "slots/";
+    private const string SlotPrefix = BackupWorkloadActions.CacheKeyPrefix + "slots/";
     private const string RecordPrefix = "~ranges/";
 
     private readonly List<string> _acknowledged = [];
@@ -29,7 +29,8 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
     {
         if (words is not ["burst"])
             throw UnknownAction(words);
-        await replica.Store.DropOldValuesAsync(KeyRange.Bytes(BackupActions.CachePrefix), KeyRange.Bytes(BackupActions.CacheMark));
+        await replica.Store.DropOldValuesAsync(
+            KeyRange.Bytes(BackupWorkloadActions.CacheKeyPrefix), KeyRange.Bytes(BackupWorkloadActions.CacheValuePrefix));
         List<Task> calls = [];
         for (int i = 0; i < 10; i++)
         {
@@ -66,7 +67,7 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
         (string key, string change) = ($"{SlotPrefix}{slot}", $"{(deletes ? "delete" : "put")},{slot}");
         if (random.Chance(0.5))
         {
-            Operation write = deletes ? Operation.Delete(key) : Operation.Put(key, BackupActions.CacheMark);
+            Operation write = deletes ? Operation.Delete(key) : Operation.Put(key, BackupWorkloadActions.CacheValuePrefix);
             await replica.Store.TransactAsync(Transaction.Always(write, Operation.Put(record, change)));
             return;
         }
@@ -83,9 +84,9 @@ internal sealed class RangeWorkload(SimulatedApplication app) : FeatureWorkload
             if (deletes)
                 transaction.Delete(key);
             else
-                transaction.Put(key, BackupActions.CacheMark);
+                transaction.Put(key, BackupWorkloadActions.CacheValuePrefix);
         });
         _acknowledged.Add(record);
-        app.MarkExercised(Feature.Ranges);
+        app.MarkExercised(ExercisedFeature.Ranges);
     }
 }

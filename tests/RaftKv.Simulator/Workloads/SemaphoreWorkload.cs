@@ -27,7 +27,7 @@ internal sealed class SemaphoreWorkload(SimulatedApplication app) : FeatureWorkl
     private Task<bool> UseSlotAsync(Replica replica, int millis) => app.TryAsync(replica, async () =>
     {
         await using SemaphoreHandle handle = await replica.Store.Semaphores.AcquireAsync("~semaphore", Slots, Options, replica.Aborting);
-        app.MarkExercised(Feature.Semaphores);
+        app.MarkExercised(ExercisedFeature.Semaphores);
         _holders.Add((replica, handle));
         _holders.RemoveAll(static holder => !holder.Replica.IsAlive || !holder.Handle.IsHeld);
         app.Require(_holders.Count <= Slots || !app.Monitor.ClockRatesAgree, $"A semaphore with {Slots} slots has {_holders.Count} holders.");

@@ -234,13 +234,13 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void The_request_to_rename_on_Windows_is_laid_out_as_documented()
     {
-        byte[] request = WindowsRename.BuildRenameInfo(@"C:\b");
+        byte[] request = WindowsFileRenamer.BuildRenameInfo(@"C:\b");
         byte[] expected = [3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 8, 0, 0, 0, (byte)'C', 0, (byte)':', 0, (byte)'\\', 0, (byte)'b', 0, 0, 0];
         Assert.Equal(expected, request[..expected.Length]);
-        Assert.Equal(@"C:\b", WindowsRename.ToExtendedPath(@"C:\b"));
+        Assert.Equal(@"C:\b", WindowsFileRenamer.ToExtendedPath(@"C:\b"));
         string name = new('x', 260);
-        Assert.Equal(@"\\?\C:\" + name, WindowsRename.ToExtendedPath(@"C:\" + name));
-        Assert.Equal(@"\\?\UNC\server\share\" + name, WindowsRename.ToExtendedPath(@"\\server\share\" + name));
+        Assert.Equal(@"\\?\C:\" + name, WindowsFileRenamer.ToExtendedPath(@"C:\" + name));
+        Assert.Equal(@"\\?\UNC\server\share\" + name, WindowsFileRenamer.ToExtendedPath(@"\\server\share\" + name));
     }
 
     [Fact]
@@ -267,9 +267,9 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void A_32_bit_or_big_endian_processor_is_rejected_with_a_clear_message()
     {
-        Assert.Null(SupportedProcessor.UnsupportedReason(8, isLittleEndian: true));
-        Assert.Contains("64-bit", SupportedProcessor.UnsupportedReason(4, isLittleEndian: true), StringComparison.Ordinal);
-        Assert.Contains("big-endian", SupportedProcessor.UnsupportedReason(8, isLittleEndian: false), StringComparison.Ordinal);
+        Assert.Null(PlatformValidator.UnsupportedReason(8, isLittleEndian: true));
+        Assert.Contains("64-bit", PlatformValidator.UnsupportedReason(4, isLittleEndian: true), StringComparison.Ordinal);
+        Assert.Contains("big-endian", PlatformValidator.UnsupportedReason(8, isLittleEndian: false), StringComparison.Ordinal);
     }
 
     // The system would kill a process that exceeds its file size limit.
@@ -300,8 +300,8 @@ public sealed class OsDirectoryTests : IDisposable
     public void The_Windows_error_for_an_oversized_file_is_reported_as_a_full_disk()
     {
         ArgumentOutOfRangeException error = new(paramName: "length");
-        Assert.True(OsErrors.IsSystemError(error));
-        Assert.IsType<StorageFullException>(OsErrors.Translate("Setting the length failed", error));
+        Assert.True(OsErrorTranslator.IsSystemError(error));
+        Assert.IsType<StorageFullException>(OsErrorTranslator.Translate("Setting the length failed", error));
     }
 
     [Fact]

@@ -46,7 +46,7 @@ internal sealed class CrashRun
         _explorer.Watch(Verify);
         using (MvccStore store = MvccStore.Open(_disk.Root, Options))
         {
-            store.Buffered.RecentKeysMax = 5;
+            store.VersionBuffer.RecentKeysMax = 5;
             for (int step = 1; step <= _shape.Steps; step++)
                 Step(store, step);
             if (_shape.Fills)

@@ -37,24 +37,24 @@ public class DamagedDumpTests
 
     [Theory]
     [InlineData(100, int.MaxValue, "claims to hold")]
-    [InlineData(100, BlockWriter.CompressedBytesMax + 1, "claims to hold")]
-    [InlineData(100, BlockWriter.CompressedBytesMax, "cannot be decompressed")]
+    [InlineData(100, CompressedBlockWriter.CompressionInputBytesMax + 1, "claims to hold")]
+    [InlineData(100, CompressedBlockWriter.CompressionInputBytesMax, "cannot be decompressed")]
     [InlineData(100, -1, "claims to hold")]
     [InlineData(-1, 100, "claims to hold")]
     [InlineData(1 << 30, 1 << 30, "ends before its last block")]
     public void A_block_with_forged_lengths_is_refused_without_allocating_them(int storedLength, int plainLength, string expected)
     {
-        byte[] block = new byte[BlockWriter.HeaderBytes + 100];
+        byte[] block = new byte[CompressedBlockWriter.HeaderBytes + 100];
         block.AsSpan().Fill(0xFF);
         BinaryPrimitives.WriteInt32LittleEndian(block, storedLength);
         BinaryPrimitives.WriteInt32LittleEndian(block.AsSpan(4), plainLength);
-        BinaryPrimitives.WriteUInt32LittleEndian(block.AsSpan(8), Crc32C.Compute(block.AsSpan(BlockWriter.HeaderBytes)));
+        BinaryPrimitives.WriteUInt32LittleEndian(block.AsSpan(8), Crc32C.Compute(block.AsSpan(CompressedBlockWriter.HeaderBytes)));
         int offset = End(Small, MagicBytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(block.AsSpan(12), BlockWriter.HeaderChecksum(block, offset));
+        BinaryPrimitives.WriteUInt32LittleEndian(block.AsSpan(12), CompressedBlockWriter.HeaderChecksum(block, offset));
 
         long before = GC.GetAllocatedBytesForCurrentThread();
         Assert.Contains(expected, Refusal([.. Small[..offset], .. block]), StringComparison.Ordinal);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, BlockWriter.CompressedBytesMax + (2 << 20));
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, CompressedBlockWriter.CompressionInputBytesMax + (2 << 20));
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public class DamagedDumpTests
                 changed[random.Next(changed.Length)] = (byte)random.Next(256);
             List<byte> forged = [.. Small[..MagicBytes]];
             foreach (byte[] block in blocks)
-                forged.AddRange(new BlockWriter().Write(block, forged.Count).Span);
+                forged.AddRange(new CompressedBlockWriter().Write(block, forged.Count).Span);
             SimulatedDisk disk = DumpTests.NewDisk();
             if (Record.Exception(() => DumpTests.Load([.. forged], disk.Root, 1000)) is { } refusal)
                 refused += Assert.IsType<StorageCorruptException>(refusal).Offset > 0 ? 1 : 0;
@@ -106,7 +106,7 @@ public class DamagedDumpTests
         SimulatedDisk disk = DumpTests.NewDisk();
         using MvccStore store = MvccStore.Open(disk.Root, DumpTests.Options);
         DumpTests.Write(store, 1, (batch, _) => batch.Put("key"u8, "value"u8));
-        store.Trees.File.Write(store.Trees.Durable.Trees[MvccTree.Keys].Root.Page, new byte[1024]);
+        store.Trees.File.Write(store.Trees.LastCheckpoint.Trees[MvccTreeId.Keys].Root.Page, new byte[1024]);
 
         Assert.Throws<StorageCorruptException>(() => DumpTests.Dump(store));
         Assert.NotNull(store.Damage);
@@ -121,12 +121,13 @@ public class DamagedDumpTests
         return DumpTests.Dump(store);
     }
 
-    private static int End(byte[] dump, int block) => block + BlockWriter.HeaderBytes + BinaryPrimitives.ReadInt32LittleEndian(dump.AsSpan(block));
+    private static int End(byte[] dump, int block) =>
+        block + CompressedBlockWriter.HeaderBytes + BinaryPrimitives.ReadInt32LittleEndian(dump.AsSpan(block));
 
     private static List<byte[]> Blocks(byte[] dump)
     {
         List<byte[]> blocks = [];
-        BlockReader reader = new(MagicBytes);
+        CompressedBlockReader reader = new(MagicBytes);
         for (ReadOnlySpan<byte> rest = dump.AsSpan(MagicBytes); reader.TryRead(ref rest, out ReadOnlyMemory<byte> block);)
             blocks.Add(block.ToArray());
         return blocks;

@@ -16,7 +16,7 @@ internal sealed class DamagedReader : IDisposable
     public DamagedReader(byte[] file, long index)
     {
         MetaPage meta = new[] { 0, MetaPage.SlotBytes }.Select(offset => MetaPage.TryRead(file.AsSpan(offset), "store.db", offset))
-            .Single(meta => meta?.Marks[MvccMetaField.AppliedIndex] == index)!;
+            .Single(meta => meta?.MetaFields[MvccMetaField.AppliedIndex] == index)!;
         var alone = new MetaPage
         {
             PageSizeBytes = meta.PageSizeBytes,
@@ -25,7 +25,7 @@ internal sealed class DamagedReader : IDisposable
             PageCount = meta.PageCount,
             FreeList = PagePointer.None,
             Trees = meta.Trees,
-            Marks = meta.Marks,
+            MetaFields = meta.MetaFields,
         };
         file.AsSpan(0, 2 * MetaPage.SlotBytes).Clear();
         alone.Write(file.AsSpan((int)(meta.Sequence % 2) * MetaPage.SlotBytes));

@@ -61,7 +61,7 @@ public class DumpTests
 
         SimulatedDisk rebuilt = NewDisk();
         using (MvccReadTransaction view = store.BeginRead())
-            StoreRebuild.Begin(view, rebuilt.Root, "copy").Complete();
+            StoreRebuilder.Begin(view, rebuilt.Root, "copy").Complete();
 
         byte[] file = rebuilt.ReadFile(MvccStore.FileName);
         Assert.Equal(-1, file.AsSpan().IndexOf("SECRET"u8));
@@ -76,7 +76,7 @@ public class DumpTests
     {
         using MvccStore store = Large();
         byte[] whole = Dump(store);
-        using StoreExport export = new(store.BeginBackup(), isDump: true);
+        using StoreExporter export = new(store.BeginBackup(), isDump: true);
         SplittableRandom random = new(1);
         byte[] piece = new byte[100_000];
         for (int read = 0; read < 30; read++)
@@ -93,7 +93,7 @@ public class DumpTests
     public void A_value_too_large_to_compress_is_dumped_and_loaded()
     {
         using MvccStore store = MvccStore.Open(NewDisk().Root, new MvccOptions());
-        Write(store, 1, (batch, _) => batch.Put("large"u8, new byte[BlockWriter.CompressedBytesMax + 1]));
+        Write(store, 1, (batch, _) => batch.Put("large"u8, new byte[CompressedBlockWriter.CompressionInputBytesMax + 1]));
         using MvccStore copy = MvccStore.Open(Load(Dump(store)).Root, new MvccOptions());
         Assert.Equal(Digest(store), Digest(copy));
     }
@@ -108,7 +108,7 @@ public class DumpTests
         SimulatedDisk rebuilt = NewDisk();
 
         using (MvccReadTransaction view = store.BeginRead())
-            StoreRebuild.Begin(view, rebuilt.Root, "copy").Complete();
+            StoreRebuilder.Begin(view, rebuilt.Root, "copy").Complete();
 
         Assert.Empty(StoreInspector.Check(rebuilt.Root).Defects);
     }
@@ -176,7 +176,7 @@ public class DumpTests
     internal static byte[] Dump(MvccStore store)
     {
         store.Checkpoint();
-        using StoreExport export = new(store.BeginBackup(), isDump: true);
+        using StoreExporter export = new(store.BeginBackup(), isDump: true);
         using MemoryStream dump = new();
         byte[] piece = new byte[70_000];
         while (export.Read(dump.Length, piece) is > 0 and var count)
@@ -186,7 +186,7 @@ public class DumpTests
 
     internal static void Load(byte[] dump, IStorageDirectory directory, int pieceBytes)
     {
-        using StoreImport import = new(directory);
+        using StoreImporter import = new(directory);
         foreach (byte[] piece in dump.Chunk(pieceBytes))
             import.Write(piece);
         import.Verify().Complete();
@@ -235,6 +235,6 @@ public class DumpTests
         {
         }
         Storage.Trees.TreeState state = store.Trees.Current;
-        return (state.Trees[MvccTree.History].Count, state.Trees[MvccTree.Revisions].Count, state.Marks[MvccMetaField.CarriedVersions]);
+        return (state.Trees[MvccTreeId.History].Count, state.Trees[MvccTreeId.Revisions].Count, state.MetaFields[MvccMetaField.EmbeddedVersionCount]);
     }
 }

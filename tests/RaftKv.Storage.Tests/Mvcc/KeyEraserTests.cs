@@ -43,9 +43,9 @@ public class KeyEraserTests(ITestOutputHelper output)
             for (int key = 0; key < keys; key++)
                 batch.Put(Encoding.ASCII.GetBytes($"key{key * 7919L % keys:D13}"), new byte[32]);
             Assert.Equal(keys, batch.Range(new RangeQuery { Key = All, RangeEnd = All, CountOnly = true }).Count);
-            long before = store.Trees.Writer.Path.Descents;
+            long before = store.Trees.Writer.Path.DescentCount;
             Assert.Equal(keys, batch.DeleteRange(All, All));
-            double each = (store.Trees.Writer.Path.Descents - before) / (double)keys;
+            double each = (store.Trees.Writer.Path.DescentCount - before) / (double)keys;
             output.WriteLine($"{each:F3} leaves looked for, for each key");
             Assert.InRange(each, 0, round == 0 ? 0.05 : 0.15);
             batch.Commit(default);
@@ -121,8 +121,8 @@ public class KeyEraserTests(ITestOutputHelper output)
         for (bool any = cursor.SeekFirst(); any; any = cursor.MoveNext())
         {
             ReadOnlySpan<byte> value = cursor.Value;
-            string stored = Convert.ToHexString(cursor.IsRun ? value[..^RunReference.Bytes] : value);
-            entries.Add($"{Convert.ToHexString(cursor.CopyKey())} {cursor.IsRun} {stored}");
+            string stored = Convert.ToHexString(cursor.IsOverflow ? value[..^OverflowReference.Bytes] : value);
+            entries.Add($"{Convert.ToHexString(cursor.CopyKey())} {cursor.IsOverflow} {stored}");
         }
         store.Trees.EndRead(reader);
         Assert.Equal(state.Trees[tree].Count, entries.Count);

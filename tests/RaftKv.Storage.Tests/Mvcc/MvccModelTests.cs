@@ -68,7 +68,7 @@ public class MvccModelTests
     private static MvccStore Open(SimulatedDisk disk, MvccOptions options)
     {
         MvccStore store = MvccStore.Open(disk.Root, options);
-        store.Buffered.RecentKeysMax = 20;
+        store.VersionBuffer.RecentKeysMax = 20;
         return store;
     }
 

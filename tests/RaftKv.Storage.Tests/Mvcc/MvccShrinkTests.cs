@@ -210,14 +210,14 @@ public class MvccShrinkTests
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
         var waiter = new Thread(checks ? () => store.Trees.EndRead(store.Trees.BeginCheck(out _, out _, out _)) : () => store.KeepHeadroom());
         TimeSpan timeout = TimeSpan.FromMinutes(1);
-        using (store.BeginSlice())
+        using (store.BeginUnthrottledWrite())
         {
             waiter.Start();
             Assert.True(SpinWait.SpinUntil(() => waiter.ThreadState == ThreadState.WaitSleepJoin, timeout));
         }
         store.Trees.YieldToWaiter();
         bool hasPassed;
-        using (store.BeginSlice())
+        using (store.BeginUnthrottledWrite())
             hasPassed = waiter.Join(timeout);
         waiter.Join();
         Assert.True(hasPassed);

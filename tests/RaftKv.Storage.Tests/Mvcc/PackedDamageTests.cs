@@ -30,8 +30,8 @@ public class PackedDamageTests
             {
                 transaction.FreeValue(old);
                 byte[] bytes = Convert.FromHexString(block);
-                ValueReference stored = bytes.Length == 0 ? ValueReference.ToFragments(0, 0) : store.Trees.Writer.WriteValue(transaction, bytes);
-                return stored.CompressedFrom(1000);
+                ValueReference stored = bytes.Length == 0 ? ValueReference.ForFragments(0, 0) : store.Trees.Writer.WriteValue(transaction, bytes);
+                return stored.WithUncompressedLength(1000);
             });
 
             Assert.Contains("not an LZ4 block of 1000 bytes", Assert.Throws<StorageCorruptException>(() => store.TryGet(Key(Victim), out _)).Message);
@@ -48,7 +48,7 @@ public class PackedDamageTests
         byte[] value = [.. Enumerable.Range(0, 2000).Select(i => (byte)(i * i % 23 + (i / 300)))];
         var block = new byte[value.Length];
         block = block[..Lz4BlockCodec.Instance.Compress(value, block)];
-        ValueReference reference = ValueReference.ToFragments(0, block.Length).CompressedFrom(value.Length);
+        ValueReference reference = ValueReference.ForFragments(0, block.Length).WithUncompressedLength(value.Length);
         var random = new SplittableRandom(4);
         int refused = 0;
         for (int round = 0; round < 2000; round++)
@@ -56,7 +56,7 @@ public class PackedDamageTests
             byte[] changed = [.. block];
             changed[random.Next(changed.Length)] = (byte)random.Next(256);
             var destination = new byte[value.Length + 64];
-            Exception? error = Record.Exception(() => TreeValue.Decompress(store.Trees.File, default, reference, changed, destination));
+            Exception? error = Record.Exception(() => TreeValueReader.Decompress(store.Trees.File, default, reference, changed, destination));
             Assert.True(error is null or StorageCorruptException, error?.ToString());
             Assert.False(destination.AsSpan(value.Length).ContainsAnyExcept((byte)0));
             refused += error is null ? 0 : 1;
@@ -143,9 +143,9 @@ public class PackedDamageTests
         Write(store, batch =>
         {
             batch.Transaction.BeginChange(usesReserve: false);
-            NodePage leaf = store.Trees.Writer.FindLeaf(batch.Transaction, MvccTree.Keys, Key(Victim));
-            ValueReference forged = change(batch.Transaction, leaf.Reference(Victim));
-            store.Trees.Writer.FindLeaf(batch.Transaction, MvccTree.Keys, Key(Victim)).SetReference(Victim, forged);
+            NodePage leaf = store.Trees.Writer.FindLeaf(batch.Transaction, MvccTreeId.Keys, Key(Victim));
+            ValueReference forged = change(batch.Transaction, leaf.GetValueReference(Victim));
+            store.Trees.Writer.FindLeaf(batch.Transaction, MvccTreeId.Keys, Key(Victim)).SetValueReference(Victim, forged);
             batch.Transaction.EndChange();
         });
         store.Checkpoint();

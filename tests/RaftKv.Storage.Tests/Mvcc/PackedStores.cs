@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 /// <summary>Builds stores with large values for the tests of format 5.</summary>
 internal static class PackedStores
 {
-    public static MvccStore Open(SimulatedDisk disk, int format = StoreFormat.Packed, MvccOptions? options = null)
+    public static MvccStore Open(SimulatedDisk disk, int format = StoreFormat.PackedValues, MvccOptions? options = null)
     {
         MvccStore store = MvccStore.Open(disk.Root, options ?? new MvccOptions());
         Write(store, batch => batch.RaiseFormat(format));

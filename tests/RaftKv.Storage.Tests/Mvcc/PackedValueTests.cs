@@ -7,7 +7,9 @@ using static RaftKv.Storage.Tests.Mvcc.PackedStores;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Large values in format 5. Source: <see cref="ValueWriter"/>, <see cref="FragmentWriter"/> and <see cref="ValueConverter"/>.</summary>
+/// <summary>
+/// Large values in format 5. Source: <see cref="ValueWriter"/>, <see cref="FragmentWriter"/> and <see cref="ValueFormatUpgrader"/>.
+/// </summary>
 public class PackedValueTests
 {
     private readonly SimulatedDisk _disk = new(new SplittableRandom(1));
@@ -38,8 +40,8 @@ public class PackedValueTests
     }
 
     [Theory]
-    [InlineData(ValueReference.CompressedBytesMax, true)]
-    [InlineData(ValueReference.CompressedBytesMax + 1, false)]
+    [InlineData(ValueReference.CompressionInputBytesMax, true)]
+    [InlineData(ValueReference.CompressionInputBytesMax + 1, false)]
     public void Only_values_below_4_MiB_are_compressed(int length, bool isCompressed)
     {
         using MvccStore store = Open(_disk);
@@ -104,7 +106,7 @@ public class PackedValueTests
         {
             Put(source, Enumerable.Range(0, keys), ValueOf);
             using MvccReadTransaction view = source.BeginRead();
-            StoreRebuild.Begin(view, target.Root, "copy").Complete();
+            StoreRebuilder.Begin(view, target.Root, "copy").Complete();
         }
         using MvccStore store = Open(target);
         AssertValues(store, keys, ValueOf);
@@ -172,7 +174,7 @@ public class PackedValueTests
             Write(old, batch => batch.PutBlob("blob"u8, ValueOf(0)));
             Assert.False(old.ConvertStep());
             (before, hash) = (old.UsedBytes, HashOf(old));
-            Write(old, batch => batch.RaiseFormat(StoreFormat.Packed));
+            Write(old, batch => batch.RaiseFormat(StoreFormat.PackedValues));
             Assert.True(old.ConvertStep());
             old.Checkpoint();
         }
@@ -182,7 +184,7 @@ public class PackedValueTests
 
         AssertValues(store, keys, ValueOf);
         Assert.Equal(hash, HashOf(store));
-        Assert.Equal(0, store.Trees.Current.Marks[MetaPage.RunPagesMark]);
+        Assert.Equal(0, store.Trees.Current.MetaFields[MetaPage.OverflowPagesField]);
         Assert.InRange(store.FileBytes, 0, before / 3);
         using MvccReadTransaction view = store.BeginRead();
         Assert.Equal(ValueOf(0), view.GetBlob("blob"u8));
@@ -194,12 +196,12 @@ public class PackedValueTests
         const int keys = 100;
         using MvccStore store = Open(_disk, StoreFormat.Buffered);
         Put(store, Enumerable.Range(0, keys), number => Value(number, 1000));
-        Write(store, batch => batch.RaiseFormat(StoreFormat.Packed));
+        Write(store, batch => batch.RaiseFormat(StoreFormat.PackedValues));
 
         for (int step = 1; store.ConvertStep(2); step++)
             Put(store, [Math.Max(0, keys - step)], _ => []);
 
-        Assert.Equal(0, store.Trees.Current.Marks[MetaPage.RunPagesMark]);
+        Assert.Equal(0, store.Trees.Current.MetaFields[MetaPage.OverflowPagesField]);
         Assert.Empty(store.Check().Defects);
     }
 

@@ -31,7 +31,7 @@ public class PutBufferTests
             {
                 Assert.Equal(keys[i], buffer.Key(buffer[i]).ToArray());
                 Assert.Equal([(byte)i], buffer.Value(buffer[i]).ToArray());
-                Assert.Equal((i, i, i), (buffer[i].Lease, buffer[i].Revision, buffer[i].Order));
+                Assert.Equal((i, i, i), (buffer[i].Lease, buffer[i].Revision, buffer[i].SubRevision));
             }
             buffer.Clear();
         }
@@ -66,7 +66,7 @@ public class PutBufferTests
     [Fact]
     public void The_buffer_of_a_large_batch_is_reused_only_by_large_batches()
     {
-        var memory = new BatchMemory();
+        var memory = new BatchBuffer();
         memory.Reserve(0, 3 << 20);
         byte[] large = memory.Bytes;
         memory.Release();

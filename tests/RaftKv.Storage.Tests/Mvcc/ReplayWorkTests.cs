@@ -41,7 +41,7 @@ public class ReplayWorkTests(ITestOutputHelper output)
                 sinceDurable.Add([.. Enumerable.Range(0, PutsPerBatch).Select(_ => random.Next(keys))]);
                 Put(store, format, sinceDurable[^1]);
             }
-            expected = store.Trees.SinceDurable.Pages;
+            expected = store.Trees.PendingReplayCost.Pages;
         }
         disk.Kill();
         // With memory for all pages, so that none is read twice.

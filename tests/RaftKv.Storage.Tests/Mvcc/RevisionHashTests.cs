@@ -74,7 +74,7 @@ public class RevisionHashTests
         uint expected = Crc32C.Compute(records.SelectMany(record => record).ToArray());
         foreach (int recordsMax in (int[])[2, 3, 64, 499, 500, 1000])
         {
-            var sums = new RecordChecksums(recordsMax);
+            var sums = new OrderedChecksumCombiner(recordsMax);
             uint sum = 0;
             int rounds = 0;
             do

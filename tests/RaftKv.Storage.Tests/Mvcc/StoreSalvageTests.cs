@@ -177,7 +177,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         var scenario = new MvccScenario(random, 100, 200) { RaisesFormatAt = (seed % 3) switch { 0 => int.MaxValue, 1 => 20, _ => 0 } };
         var models = new Dictionary<long, VersionModel>();
         using MvccStore store = MvccStore.Open(disk.Root, Options);
-        store.Buffered.RecentKeysMax = 8;
+        store.VersionBuffer.RecentKeysMax = 8;
         for (int i = 0; i < 40; i++)
         {
             scenario.Batch(store);
@@ -200,7 +200,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     private static byte[] UserKey(byte[] historyKey)
     {
         var key = new byte[historyKey.Length];
-        return key[..HistoryKey.ReadKey(historyKey, key)];
+        return key[..HistoryKeyCodec.ReadKey(historyKey, key)];
     }
 
     private static List<byte[]> HistoryKeys(SimulatedDisk disk, List<StoreSalvageLoss> losses)
@@ -208,8 +208,8 @@ public class StoreSalvageTests(ITestOutputHelper output)
         using IStorageFile file = disk.Root.Open(Name);
         var keys = new List<byte[]>();
         TreeRoot[] trees = StoreFile.ReadMeta(file).Trees;
-        new StoreSalvageWalk(new PageFile(file, PageBytes), losses, trees[MetaPage.FragmentTree].Root).Walk(
-            StoreSalvagePart.History, trees[MvccTree.History], (key, _, _) => keys.Add(key.ToArray()));
+        new SalvageTreeWalker(new PageFile(file, PageBytes), losses, trees[MetaPage.FragmentTree].Root).Walk(
+            StoreSalvagePart.History, trees[MvccTreeId.History], (key, _, _) => keys.Add(key.ToArray()));
         return keys;
     }
 
@@ -246,13 +246,13 @@ public class StoreSalvageTests(ITestOutputHelper output)
         Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
         Assert.Equal(expected, hash);
         // The copy has no waiting versions.
-        Assert.Equal(source.Trees.Current.Trees.Take(MvccTree.BufferedKeys).Select(tree => tree.Count),
-            store.Trees.Current.Trees.Take(MvccTree.BufferedKeys).Select(tree => tree.Count));
-        Assert.Equal(0, store.Trees.Current.Trees[MvccTree.BufferedKeys].Count);
+        Assert.Equal(source.Trees.Current.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.Count),
+            store.Trees.Current.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.Count));
+        Assert.Equal(0, store.Trees.Current.Trees[MvccTreeId.BufferedKeys].Count);
         // The count of overflow pages may differ, because the new file has different leaf boundaries and separators. Its values are packed.
-        long[] marks = source.Trees.Current.Marks[..MetaPage.RunPagesMark];
-        marks[MetaPage.UnpackedMark] = 0;
-        Assert.Equal(marks, store.Trees.Current.Marks.SkipLast(1));
+        long[] marks = source.Trees.Current.MetaFields[..MetaPage.OverflowPagesField];
+        marks[MetaPage.HasUnpackedValuesField] = 0;
+        Assert.Equal(marks, store.Trees.Current.MetaFields.SkipLast(1));
     }
 
     // Checks that the copy has exactly the data that the damaged store can still read, and that the report's ranges cover the rest.

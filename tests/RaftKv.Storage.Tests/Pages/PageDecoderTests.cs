@@ -43,7 +43,7 @@ public unsafe class PageDecoderTests
         var meta = new MetaPage
         {
             PageSizeBytes = PageBytes, Sequence = 4, Transaction = 9, PageCount = 100, FreeList = new PagePointer(7, 8),
-            Trees = new TreeRoot[MetaPage.RootCount], Marks = new long[MetaPage.MarkCount],
+            Trees = new TreeRoot[MetaPage.RootCount], MetaFields = new long[MetaPage.MetaFieldCount],
         };
         var bytes = new byte[MetaPage.Bytes];
         meta.Write(bytes);
@@ -63,7 +63,7 @@ public unsafe class PageDecoderTests
         new MetaPage
         {
             PageSizeBytes = PageBytes, Sequence = 1, Transaction = 0, PageCount = 8, FreeList = PagePointer.None,
-            Trees = new TreeRoot[MetaPage.RootCount], Marks = new long[MetaPage.MarkCount],
+            Trees = new TreeRoot[MetaPage.RootCount], MetaFields = new long[MetaPage.MetaFieldCount],
         }.Write(bytes);
         bytes[8] = MetaPage.VersionMax + 1;
         BitConverter.TryWriteBytes(bytes.AsSpan(MetaPage.Bytes - 4), PageChecksum.Of(bytes.AsSpan(0, MetaPage.Bytes - 4)));
@@ -97,18 +97,18 @@ public unsafe class PageDecoderTests
     private static byte[] Leaf()
     {
         var bytes = new byte[PageBytes];
-        using var builder = new NodeBuilder(PageBytes, 1);
+        using var builder = new NodePageBuilder(PageBytes, 1);
         byte* data = stackalloc byte[128];
-        byte* run = stackalloc byte[RunReference.Bytes];
-        new RunReference(8, PageChecksum.Of(new byte[30]), 30).Write(new Span<byte>(run, RunReference.Bytes));
-        var entries = new NodeEntry[12];
+        byte* run = stackalloc byte[OverflowReference.Bytes];
+        new OverflowReference(8, PageChecksum.Of(new byte[30]), 30).Write(new Span<byte>(run, OverflowReference.Bytes));
+        var entries = new TreeNodeEntry[12];
         for (int i = 0; i < entries.Length; i++)
         {
             // A long key has at least six inline bytes here.
             byte* key = data + i * 8;
             key[0] = 9;
             key[1] = (byte)i;
-            entries[i] = NodeEntry.FromBytes(key, 8, i % 3 == 0 ? run : null, data, 20, 20);
+            entries[i] = TreeNodeEntry.FromBytes(key, 8, i % 3 == 0 ? run : null, data, 20, 20);
         }
         fixed (byte* at = bytes)
             builder.Build(new NodePage(at), entries, 5, 0, 1);

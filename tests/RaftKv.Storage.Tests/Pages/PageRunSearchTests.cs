@@ -2,7 +2,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Tests.Pages;
 
-/// <summary>Source: <see cref="PageBitmap.TakeRun"/>, which remembers where it has searched.</summary>
+/// <summary>Source: <see cref="PageBitmap.TakeContiguous"/>, which remembers where it has searched.</summary>
 public class PageRunSearchTests
 {
     [Fact]
@@ -23,7 +23,7 @@ public class PageRunSearchTests
             uint lowest = 0;
             for (uint page = 1, run = 0; page < at && lowest == 0; page++)
                 lowest = (run = free[page] ? run + 1 : 0) == length ? page + 1 - length : 0;
-            Assert.Equal(lowest, free.TakeRun(length, before: at));
+            Assert.Equal(lowest, free.TakeContiguous(length, before: at));
         }
     }
 }

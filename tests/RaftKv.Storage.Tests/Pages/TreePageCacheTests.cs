@@ -71,12 +71,12 @@ public sealed unsafe class TreePageCacheTests : IDisposable
         }
         var branch = new NodePage(_cache.Create(Branch, _writer));
         branch.Clear(Branch, PageKind.Branch, 1, 1, PageSizeBytes);
-        branch.Insert(0, default, isLong: false, NodePage.BranchCellBytes);
+        branch.Insert(0, default, isLong: false, NodePage.BranchCellHeaderBytes);
         branch.SetChild(0, new PagePointer(Child, 0));
         _cache.Checksums.MarkSpilled(Branch, 9);
 
         _cache.Unload([Branch]);
-        _cache.Checksums.Seal([Branch]);
+        _cache.Checksums.FillChildChecksums([Branch]);
         Assert.True(_cache.Find(Branch) == branch.Start);
         Assert.Equal(new PagePointer(Child, 7), branch.Child(0));
     }

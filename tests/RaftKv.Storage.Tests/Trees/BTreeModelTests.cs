@@ -81,7 +81,7 @@ public class BTreeModelTests
                 store.Checkpoint();
             Compare(store, scenario);
             if (round % 4 == 0)
-                Assert.Empty(new StoreCheck(store.Trees).Run().Defects);
+                Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
             if (!random.Chance(0.1))
                 continue;
             store.Checkpoint();

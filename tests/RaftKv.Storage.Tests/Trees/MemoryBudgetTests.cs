@@ -34,7 +34,7 @@ public class MemoryBudgetTests
             AssertWithin(store);
         }
         Assert.True(store.FileBytes > 5 * BudgetBytes, $"{store.FileBytes} bytes");
-        Assert.Empty(new StoreCheck(store.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
         AssertWithin(store);
     }
 
@@ -140,7 +140,7 @@ public class MemoryBudgetTests
                 Assert.True(BTreeCrashImageTests.Holds(store, scenario.Model), $"seed {seed}, round {round}");
             }
             views.ForEach(view => view.View.Dispose());
-            Assert.Empty(new StoreCheck(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
         }
     }
 

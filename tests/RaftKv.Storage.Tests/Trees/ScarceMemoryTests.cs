@@ -56,7 +56,7 @@ public class ScarceMemoryTests
         };
         transaction.BeginChange(usesReserve: false);
         long writes = disk.Writes;
-        Exception? failure = Record.Exception(() => store.Writer.Put(transaction, BTreeStore.Tree, Key(1), Value(1), isRun: false));
+        Exception? failure = Record.Exception(() => store.Writer.Put(transaction, BTreeStore.Tree, Key(1), Value(1), isOverflow: false));
         disk.Faults = null;
         store.Rollback(transaction);
         Assert.Null(failure);
@@ -108,7 +108,7 @@ public class ScarceMemoryTests
 
     private static void AssertHolds(BTreeStore store)
     {
-        Assert.Empty(new StoreCheck(store.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
         using BTreeReadTransaction view = store.BeginRead();
         var value = new byte[ValueBytes];
         for (int i = 0; i < Keys; i++)

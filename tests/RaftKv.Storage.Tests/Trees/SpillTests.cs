@@ -33,7 +33,7 @@ public class SpillTests
         }
         store.Checkpoint();
         Assert.True(store.Trees.Cache.AllocatedBytes <= cacheBytes + slackBytes, $"{store.Trees.Cache.AllocatedBytes} bytes");
-        Assert.Empty(new StoreCheck(store.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
         Assert.Equal(40_000, store.Count);
     }
 
@@ -63,7 +63,7 @@ public class SpillTests
                 if (drops)
                     scenario.Restore(before);
                 Assert.True(BTreeCrashImageTests.Holds(store, scenario.Model), $"seed {seed}, round {round}");
-                Assert.Empty(new StoreCheck(store.Trees).Run().Defects);
+                Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
                 if (round % 2 == 0)
                     continue;
                 store.Checkpoint();
@@ -109,7 +109,7 @@ public class SpillTests
         void Verify(SimulatedDisk state)
         {
             using BTreeStore store = BTreeStore.Open(state.Root, PageBytes, TinyCacheBytes);
-            Assert.Empty(new StoreCheck(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
             Assert.True(BTreeCrashImageTests.Holds(store, durable) || BTreeCrashImageTests.Holds(store, underWay));
         }
     }

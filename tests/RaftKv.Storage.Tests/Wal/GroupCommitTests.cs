@@ -28,7 +28,7 @@ public sealed class GroupCommitTests
     public void Callers_that_arrive_during_a_write_all_return_after_one_of_them_has_written()
     {
         (Thread[] callers, int written, TimeSpan timeout) = ([], 0, TimeSpan.FromMinutes(3));
-        CommitQueue queue = new(() => long.MaxValue, requests =>
+        GroupCommitQueue queue = new(() => long.MaxValue, requests =>
         {
             foreach (Thread caller in written == 0 ? callers : [])
             {

@@ -30,7 +30,7 @@ public class RecordSearchTests
         var random = new SplittableRandom(2);
         for (int length = 0; length < 300; length++)
         {
-            int found = RecordHeader.FindCandidate(new byte[length]);
+            int found = RecordHeader.FindPossibleHeader(new byte[length]);
             Assert.InRange(found, Math.Max(0, length - RecordHeader.Bytes + 1), Math.Max(0, length));
             Assert.Equal(0, found % RecordHeader.AlignmentBytes);
             var noise = new byte[length];
@@ -43,8 +43,8 @@ public class RecordSearchTests
     {
         for (int at = 0; at + RecordHeader.Bytes <= bytes.Length; at += RecordHeader.AlignmentBytes)
         {
-            at += RecordHeader.FindCandidate(bytes[at..]);
-            if (at + RecordHeader.Bytes <= bytes.Length && RecordHeader.TryRead(bytes[at..], Seed, SegmentHeader.AreaBytes + at, out _))
+            at += RecordHeader.FindPossibleHeader(bytes[at..]);
+            if (at + RecordHeader.Bytes <= bytes.Length && RecordHeader.TryRead(bytes[at..], Seed, SegmentHeader.HeaderAreaBytes + at, out _))
                 return at;
         }
 
@@ -61,7 +61,7 @@ public class RecordSearchTests
     {
         var written = new RecordHeader
         {
-            Length = random.Next(1 << 20),
+            PayloadLength = random.Next(1 << 20),
             Type = (RecordType)(1 + random.Next((int)RecordType.Repair)),
             Flags = (RecordFlags)random.Next(4),
             Kind = (byte)random.Next(256),
@@ -70,6 +70,6 @@ public class RecordSearchTests
             Tag = random.Next(1000),
         };
         written.Write(header);
-        RecordHeader.Finish(header, Seed, SegmentHeader.AreaBytes + at);
+        RecordHeader.WriteChecksum(header, Seed, SegmentHeader.HeaderAreaBytes + at);
     }
 }

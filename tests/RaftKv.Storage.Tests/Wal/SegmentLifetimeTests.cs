@@ -46,8 +46,8 @@ public sealed class SegmentLifetimeTests
             preparer = (Thread.CurrentThread, Thread.CurrentThread.IsBackground);
             return DiskFault.None;
         };
-        using (SegmentPreallocator next = new(new SegmentFiles(_disk.Root, WalWorld.Options), identity: 1))
-            next.Begin(1, isInline: false);
+        using (SegmentPreallocator next = new(new SegmentFileManager(_disk.Root, WalWorld.Options), identity: 1))
+            next.BeginPrepare(1, isInline: false);
         Assert.True(preparer is { Thread.IsAlive: false, IsBackground: true });
     }
 
@@ -82,11 +82,11 @@ public sealed class SegmentLifetimeTests
     [Fact]
     public void Every_segment_is_prepared_ahead_and_not_only_the_first()
     {
-        using (SegmentPreallocator next = new(new SegmentFiles(_disk.Root, WalWorld.Options), identity: 1))
+        using (SegmentPreallocator next = new(new SegmentFileManager(_disk.Root, WalWorld.Options), identity: 1))
         {
-            next.Begin(1, isInline: false);
+            next.BeginPrepare(1, isInline: false);
             next.Take(1, 0).Dispose();
-            next.Begin(2, isInline: false);
+            next.BeginPrepare(2, isInline: false);
         }
 
         Assert.Equal(2, _disk.Files().Count);

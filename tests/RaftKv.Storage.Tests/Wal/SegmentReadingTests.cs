@@ -27,7 +27,7 @@ public sealed class SegmentReadingTests
         Thread? reader = null;
         disk.Faults = operation =>
         {
-            if (operation.Kind != DiskOperationKind.Read || operation.Path != second || operation.Offset < SegmentHeader.AreaBytes)
+            if (operation.Kind != DiskOperationKind.Read || operation.Path != second || operation.Offset < SegmentHeader.HeaderAreaBytes)
                 return DiskFault.None;
             reader = Thread.CurrentThread;
             throw new InvalidOperationException("the segment cannot be read");

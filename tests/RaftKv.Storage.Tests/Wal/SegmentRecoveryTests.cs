@@ -13,7 +13,7 @@ public sealed class SegmentRecoveryTests
     {
         Write(_disk, log => WalWorld.Fill(log, 150));
         long[] held = [.. Records(2, "Entry").Select(record => record.Index)];
-        Zero(2, 0, SegmentHeader.AreaBytes);
+        Zero(2, 0, SegmentHeader.HeaderAreaBytes);
         using WriteAheadLog log = OpenDamaged();
         Assert.Equal(new WalLoss(1, held[0], held[^1], false), Assert.Single(Assert.Single(log.Recovery.Damage).Lost));
         WalWorld.Fill(log, 60);
@@ -24,7 +24,7 @@ public sealed class SegmentRecoveryTests
     public void A_first_segment_with_records_but_no_header_is_not_mistaken_for_a_new_log()
     {
         Write(_disk, log => WalWorld.Fill(log, 10));
-        Zero(1, 0, 2 * SegmentHeader.AreaBytes);
+        Zero(1, 0, 2 * SegmentHeader.HeaderAreaBytes);
         Assert.Throws<StorageCorruptException>(OpenDamaged);
     }
 
@@ -42,7 +42,7 @@ public sealed class SegmentRecoveryTests
     public void Damage_at_the_start_of_the_oldest_segment_does_not_report_released_entries_as_lost()
     {
         WriteAndRelease(through: 70);
-        Zero(2, SegmentHeader.AreaBytes, 8);
+        Zero(2, SegmentHeader.HeaderAreaBytes, 8);
         using WriteAheadLog log = OpenDamaged();
         Assert.Empty(Assert.Single(log.Recovery.Damage).Lost);
     }
@@ -61,7 +61,7 @@ public sealed class SegmentRecoveryTests
     {
         WriteAndRelease(through: 70);
         List<WalProgress> reports = [];
-        using LogExaminer examiner = new(_disk.Root, readsAhead: false);
+        using LogRecoveryReader examiner = new(_disk.Root, readsAhead: false);
         examiner.Read(reports.Add);
         Assert.Equal([new(SegmentHeader.FileName(2), 0, 2), new(SegmentHeader.FileName(3), 1, 2)], reports);
     }

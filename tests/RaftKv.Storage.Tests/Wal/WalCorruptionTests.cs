@@ -116,7 +116,7 @@ public sealed class WalCorruptionTests
         Span<byte> record = content.AsSpan((int)second.Offset);
         RecordHeader header = RecordHeader.Read(record);
         (header with { PreviousChecksum = header.PreviousChecksum ^ 1 }).Write(record);
-        RecordHeader.Finish(record, segment.Seed, second.Offset);
+        RecordHeader.WriteChecksum(record, segment.ChecksumSeed, second.Offset);
         disk.WriteFile(file, content);
         StorageCorruptException error = Assert.Throws<StorageCorruptException>(() => WalWorld.Open(disk));
         Assert.Equal((file, second.Offset), (error.File, error.Offset));

@@ -231,7 +231,7 @@ public sealed class WalDamageTests
         WriteAheadLog.Open(other.Root, new WalOptions { SegmentBytes = WalWorld.SegmentBytes, Identity = 99 }).Dispose();
         string second = SegmentHeader.FileName(2);
         byte[] foreign = other.ReadFile(other.Files()[0]);
-        new SegmentHeader(99, 2, WalWorld.SegmentBytes).Write(foreign.AsSpan(0, SegmentHeader.AreaBytes));
+        new SegmentHeader(99, 2, WalWorld.SegmentBytes).Write(foreign.AsSpan(0, SegmentHeader.HeaderAreaBytes));
         disk.WriteFile(second, foreign);
         WalFormatException error = Assert.Throws<WalFormatException>(() => WriteAheadLog.Open(disk.Root, Keep));
         Assert.Equal((WalDamageKind.ForeignSegment, second), (error.Damage.Kind, error.Damage.File));

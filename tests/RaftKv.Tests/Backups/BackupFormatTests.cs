@@ -18,8 +18,8 @@ public sealed class BackupFormatTests
     [Fact]
     public void A_changes_file_matches_the_golden_bytes()
     {
-        byte[] file = [.. BackupFrames.Write(BackupName.Parse(Golden)!, [Entries()]).SelectMany(piece => piece.ToArray())];
-        string command = Convert.ToHexString(CommandCodec.Write(new LoadCommand("source"u8.ToArray(), 300, new byte[] { 1, 2 })).Span);
+        byte[] file = [.. BackupFrameCodec.Write(BackupFileName.Parse(Golden)!, [Entries()]).SelectMany(piece => piece.ToArray())];
+        string command = Convert.ToHexString(CommandCodec.Write(new LoadBackupCommand("source"u8.ToArray(), 300, new byte[] { 1, 2 })).Span);
         string text = $"{Convert.ToHexString(file)}\n{command}\n";
         if (Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
             File.WriteAllText(PathOf("Changes.golden.txt"), text);
@@ -31,8 +31,8 @@ public sealed class BackupFormatTests
     public void Any_truncation_changed_byte_or_wrong_name_of_a_file_is_detected()
     {
         byte[] file = Convert.FromHexString(File.ReadAllLines(PathOf("Changes.golden.txt"))[0]);
-        BackupName name = BackupName.Parse(Golden)!;
-        static int Read(BackupName name, byte[] bytes) => BackupFrames.Read(name, new MemoryStream(bytes)).Sum(piece => piece.Length);
+        BackupFileName name = BackupFileName.Parse(Golden)!;
+        static int Read(BackupFileName name, byte[] bytes) => BackupFrameCodec.Read(name, new MemoryStream(bytes)).Sum(piece => piece.Length);
 
         Assert.Equal(Entries().Length, Read(name, file));
         Assert.Throws<InvalidDataException>(() => Read(name with { Revision = 7 }, file));
@@ -54,16 +54,17 @@ public sealed class BackupFormatTests
             byte[] piece = Entries().ToArray();
             piece[random.NextUInt64() % (ulong)piece.Length] = (byte)random.NextUInt64();
             using MvccWriteTransaction batch = store.BeginWrite();
-            StoreStatus status = BackupLoader.Apply(batch, new StoredLeases(batch), new LoadCommand(default, 0, piece), 1);
-            Assert.True(status == StoreStatus.Applied || batch.Revision == 1);
-            applied += status == StoreStatus.Applied ? 1 : 0;
+            StoreCommandStatus status = BackupLoader.Apply(batch, new StoredLeaseTable(batch), new LoadBackupCommand(default, 0, piece), 1);
+            Assert.True(status == StoreCommandStatus.Applied || batch.Revision == 1);
+            applied += status == StoreCommandStatus.Applied ? 1 : 0;
         }
         using MvccWriteTransaction used = store.BeginWrite();
         used.Put("key"u8, "value"u8);
 
         Assert.InRange(applied, 100, 1900);
-        Assert.Equal(StoreStatus.RecordChanged, BackupLoader.Apply(used, new StoredLeases(used), new LoadCommand(default, 0, Entries()), 1));
-        Assert.NotEqual(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(new LoadCommand(default, 0, default)), 3, out _));
+        Assert.Equal(
+            StoreCommandStatus.RecordChanged, BackupLoader.Apply(used, new StoredLeaseTable(used), new LoadBackupCommand(default, 0, Entries()), 1));
+        Assert.NotEqual(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(new LoadBackupCommand(default, 0, default)), 3, out _));
     }
 
     [Fact]
@@ -108,9 +109,9 @@ public sealed class BackupFormatTests
         entries.WriteVersion(
             new StoredVersion { Key = "a"u8, Value = "one"u8, Revision = 5, Order = 0, CreateRevision = 2, Version = 3, Lease = 77 });
         entries.WriteVersion(new StoredVersion { Key = "b"u8, Revision = 5, Order = 1 });
-        entries.WriteMarker(BackupEntryKind.Leases);
+        entries.WriteMarker(BackupEntryKind.LeaseTableStart);
         entries.WriteLease(77, 60_000);
-        entries.WriteMarker(BackupEntryKind.Records);
+        entries.WriteMarker(BackupEntryKind.RecordTableStart);
         entries.WriteRecord("name"u8.ToArray(), "value"u8.ToArray());
         entries.WriteEnd(6);
         return entries.Written;

@@ -37,7 +37,7 @@ public sealed class CompressionTests : IAsyncDisposable
     {
         KeyValueStore store = await _site.OpenAsync(backup: null);
         await Node.Tests.Support.Until.True(
-            () => MachineFormat.CompressesCopies(store.Objects.Node.Status.ActiveFormat.Machine), "the format is active");
+            () => MachineFormat.CompressesSnapshots(store.Objects.Node.Status.ActiveFormat.Machine), "the format is active");
         await FillAsync(store, "SECRET/");
         await store.DeleteAsync(KeyRange.Prefix("SECRET/"));
         await store.CompactAsync(await Site.PutAsync(store, "kept", "PUBLIC"));
@@ -60,9 +60,9 @@ public sealed class CompressionTests : IAsyncDisposable
     public void Compressed_changes_of_several_blocks_are_read_back_and_damage_in_them_is_detected()
     {
         byte[] plain = Encoding.ASCII.GetBytes(string.Concat(Enumerable.Range(0, 1000).Select(number => number + Value)));
-        byte[] content = Join(ChangeCompression.Compress(plain.Chunk(50_000).Select(piece => (ReadOnlyMemory<byte>)piece)));
+        byte[] content = Join(ChangeFileCompressor.Compress(plain.Chunk(50_000).Select(piece => (ReadOnlyMemory<byte>)piece)));
         static byte[] Read(byte[] bytes) =>
-            Join(ChangeCompression.Decompress(bytes[4..].Chunk(999).Prepend(bytes[..4]).Select(piece => (ReadOnlyMemory<byte>)piece)));
+            Join(ChangeFileCompressor.Decompress(bytes[4..].Chunk(999).Prepend(bytes[..4]).Select(piece => (ReadOnlyMemory<byte>)piece)));
 
         Assert.Equal(plain, Read(content));
         Assert.Throws<InvalidDataException>(() => Read(content[..^1]));

@@ -43,14 +43,14 @@ public sealed class DownloadTests
     public void Reading_ahead_is_bounded_in_files_and_in_bytes()
     {
         MemoryTarget files = new();
-        BackupName[] names = [.. Enumerable.Range(1, 40).Select(id => Add(files, id, new byte[2 * BackupDownload.AheadBytesMax]))];
+        BackupFileName[] names = [.. Enumerable.Range(1, 40).Select(id => Add(files, id, new byte[2 * BackupDownload.ReadAheadBytesMax]))];
         ConcurrentDictionary<string, long> positions = [];
         UnreliableTarget target = new(files) { BeforeRead = (name, position) => positions[name] = position };
 
         Assert.Equal(names[0], Place(target).ReadAll(names).First().Name);
 
-        Assert.Equal(BackupReader.FilesAheadMax, positions.Count);
-        Assert.All(positions.Values, static position => Assert.InRange(position, 1, BackupDownload.AheadBytesMax - 1));
+        Assert.Equal(BackupReader.ReadAheadFilesMax, positions.Count);
+        Assert.All(positions.Values, static position => Assert.InRange(position, 1, BackupDownload.ReadAheadBytesMax - 1));
     }
 
     [Theory]
@@ -59,8 +59,8 @@ public sealed class DownloadTests
     public void A_broken_download_continues_where_it_stopped(bool canSeek)
     {
         MemoryTarget files = new() { CanSeek = canSeek };
-        byte[] content = [.. Enumerable.Range(0, 3 * BackupDownload.AheadBytesMax).Select(static at => (byte)(at % 251))];
-        BackupName name = Add(files, 1, content);
+        byte[] content = [.. Enumerable.Range(0, 3 * BackupDownload.ReadAheadBytesMax).Select(static at => (byte)(at % 251))];
+        BackupFileName name = Add(files, 1, content);
         HashSet<long> broken = [];
         int readsAtStart = 0;
         UnreliableTarget target = new(files)
@@ -100,8 +100,8 @@ public sealed class DownloadTests
     public void A_call_that_hangs_is_cancelled_reported_and_retried(string hanging)
     {
         MemoryTarget files = new();
-        byte[] content = [.. Enumerable.Range(0, BackupDownload.AheadBytesMax).Select(static at => (byte)(at % 251))];
-        BackupName name = Add(files, 1, content);
+        byte[] content = [.. Enumerable.Range(0, BackupDownload.ReadAheadBytesMax).Select(static at => (byte)(at % 251))];
+        BackupFileName name = Add(files, 1, content);
         using ManualResetEventSlim released = new();
         TokenTarget tokens = new(files);
         CancellationToken abandoned = default;
@@ -133,14 +133,14 @@ public sealed class DownloadTests
     public void A_slow_download_that_makes_progress_does_not_time_out()
     {
         MemoryTarget files = new();
-        BackupName name = Add(files, 1, new byte[BackupDownload.AheadBytesMax]);
+        BackupFileName name = Add(files, 1, new byte[BackupDownload.ReadAheadBytesMax]);
         TokenTarget tokens = new(files);
         UnreliableTarget target = new(tokens)
         {
             BeforeRead = (_, _) =>
             {
                 _timeouts.Advance(0.9 * BucketRequest.IdleTimeMax);
-                TransferContext.Current!.Progress(TimeSpan.Zero);
+                BackupTransferContext.Current!.ReportProgress(TimeSpan.Zero);
                 _timeouts.Advance(0.9 * BucketRequest.IdleTimeMax);
                 tokens.Last.ThrowIfCancellationRequested();
             },
@@ -204,11 +204,11 @@ public sealed class DownloadTests
         Assert.Contains(site.Log.Lines, static line => line.Contains("Unavailable. The request is retried", StringComparison.Ordinal));
     }
 
-    private static BackupName Add(MemoryTarget target, int id, byte[] content)
+    private static BackupFileName Add(MemoryTarget target, int id, byte[] content)
     {
-        BackupName name = new(1, DateTimeOffset.UnixEpoch, id, id + 1, id, id - 1);
+        BackupFileName name = new(1, DateTimeOffset.UnixEpoch, id, id + 1, id, id - 1);
         using MemoryStream file = new();
-        foreach (ReadOnlyMemory<byte> piece in BackupFrames.Write(name, [content]))
+        foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.Write(name, [content]))
             file.Write(piece.Span);
         target.Files[name] = file.ToArray();
         return name;

@@ -55,7 +55,7 @@ public sealed class EndedLeaseTests : IAsyncDisposable
         long revision = (await store.PutAsync("k", "", new PutOptions { Lease = 0xabc })).Revision;
         foreach (long lease in await store.Leases.ListAsync())
             await store.Leases.RevokeAsync(lease);
-        await Task.WhenAll(Enumerable.Range(0, EndedLeases.CountMax).Select(
+        await Task.WhenAll(Enumerable.Range(0, EndedLeaseRingBuffer.CountMax).Select(
             async _ => await store.Leases.RevokeAsync((await store.Leases.GrantAsync(Month)).Id)));
         await store.DisposeAsync();
 

@@ -107,8 +107,8 @@ public sealed class LineageTests
         MemoryTarget target = new();
         Add(target, new(1, DateTimeOffset.UnixEpoch, 0, 1, 1, 0), "");
         Add(target, new(1, DateTimeOffset.UnixEpoch, 1, 2, 1, 0), "common");
-        BackupName abandoned = Add(target, new(1, DateTimeOffset.UnixEpoch.AddSeconds(1), 2, 5, 3, 1), "abandoned");
-        BackupName live = Add(target, new(1, DateTimeOffset.UnixEpoch.AddSeconds(2), 2, 3, 5, 1), "live");
+        BackupFileName abandoned = Add(target, new(1, DateTimeOffset.UnixEpoch.AddSeconds(1), 2, 5, 3, 1), "abandoned");
+        BackupFileName live = Add(target, new(1, DateTimeOffset.UnixEpoch.AddSeconds(2), 2, 3, 5, 1), "live");
 
         string refusal = Refusal(new RestoreOptions { Target = target });
 
@@ -118,10 +118,10 @@ public sealed class LineageTests
 
     private static string Refusal(RestoreOptions options) => Assert.Throws<RaftKvException>(() => RestorePoint.Find(options)).Message;
 
-    private static BackupName Add(MemoryTarget target, BackupName name, string value)
+    private static BackupFileName Add(MemoryTarget target, BackupFileName name, string value)
     {
         BackupEntryWriter entries = new();
-        for (long revision = name.From + 1; revision <= name.Revision; revision++)
+        for (long revision = name.FromRevision + 1; revision <= name.Revision; revision++)
         {
             entries.WriteVersion(new StoredVersion
             {
@@ -129,7 +129,7 @@ public sealed class LineageTests
             });
         }
         entries.WriteEnd(name.Revision);
-        target.Files[name] = [.. BackupFrames.Write(name, [entries.Written]).SelectMany(piece => piece.ToArray())];
+        target.Files[name] = [.. BackupFrameCodec.Write(name, [entries.Written]).SelectMany(piece => piece.ToArray())];
         return name;
     }
 

@@ -46,7 +46,7 @@ public sealed class NarrowLinkTests
 
         public Task SaveAsync(int bytes)
         {
-            (Time, _job) = (_time, new BackupJob(this, BackupKeys.None, null!, new DedicatedThreads(_time)));
+            (Time, _job) = (_time, new BackupJob(this, BackupKeyRing.None, null!, new BlockingJobRunner(_time)));
             _job.Start(() => WriteAsync("file", new MemoryStream(new byte[bytes]), default));
             return _job.Completion!;
         }
@@ -55,7 +55,7 @@ public sealed class NarrowLinkTests
             "write to",
             request =>
             {
-                request.Body(content).CopyTo(Stream.Null);
+                request.CreateBodyStream(content).CopyTo(Stream.Null);
                 _time.Advance(responseTime(content.Count));
                 Stalls.Add(_job!.TimeSinceProgress);
                 request.Token.ThrowIfCancellationRequested();
@@ -63,7 +63,7 @@ public sealed class NarrowLinkTests
             },
             cancellationToken);
 
-        protected override async Task UploadAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
+        protected override async Task UploadMultipartAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
         {
             foreach (ArraySegment<byte> part in parts)
                 await PutAsync(key, part, cancellationToken);
@@ -74,9 +74,9 @@ public sealed class NarrowLinkTests
         protected override Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request) =>
             throw new NotSupportedException();
 
-        protected override Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken) =>
+        protected override Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken) =>
             throw new NotSupportedException();
 
-        protected override (int Status, string? Code)? ResponseOf(Exception failure) => null;
+        protected override (int Status, string? Code)? GetErrorResponse(Exception failure) => null;
     }
 }

@@ -14,9 +14,9 @@ public sealed class RestorePositionTests
     [InlineData(FileName + " 7 11 times", true)]
     public void A_position_reads_and_writes_the_released_text(string source, bool hasLeaseTimes)
     {
-        RestorePosition position = new(BackupName.Parse(FileName)!, Revision: 7, NewestRevision: 11, hasLeaseTimes, Offset: 500);
+        RestorePosition position = new(BackupFileName.Parse(FileName)!, Revision: 7, NewestRevision: 11, hasLeaseTimes, Offset: 500);
 
         Assert.Equal(source, Encoding.ASCII.GetString(position.EncodeSource()));
-        Assert.Equal(position, RestorePosition.Decode(new LoadProgress { Source = Encoding.ASCII.GetBytes(source), Offset = 500 }));
+        Assert.Equal(position, RestorePosition.Decode(new BackupLoadProgress { Source = Encoding.ASCII.GetBytes(source), Offset = 500 }));
     }
 }

@@ -73,7 +73,7 @@ public sealed class RetentionTests
     [InlineData("0 3 0 0 0", "")]
     public void Two_scheduled_generations_are_kept_with_all_later_files(string generations, string deleted)
     {
-        IEnumerable<BackupName> outdated = Outdated(generations.Split(' ').Select(long.Parse), recordedGeneration: 3);
+        IEnumerable<BackupFileName> outdated = Outdated(generations.Split(' ').Select(long.Parse), recordedGeneration: 3);
 
         Assert.Equal(deleted, string.Join(' ', outdated.Where(file => file.IsFull).Reverse().Select(full => full.Generation)));
     }
@@ -81,7 +81,8 @@ public sealed class RetentionTests
     [Fact]
     public void Beyond_the_limit_the_oldest_unplanned_backups_are_deleted_with_their_changes()
     {
-        IEnumerable<BackupName> outdated = Outdated([1, .. Enumerable.Repeat(0L, BackupRetention.UnplannedMax + 2)], recordedGeneration: 1);
+        IEnumerable<BackupFileName> outdated = Outdated(
+            [1, .. Enumerable.Repeat(0L, BackupRetention.UnscheduledFullBackupsMax + 2)], recordedGeneration: 1);
 
         Assert.Equal([2, 2, 3, 3], outdated.Select(file => file.Revision).Order());
     }
@@ -105,12 +106,13 @@ public sealed class RetentionTests
     }
 
     // Each full backup follows a gap.
-    private static IEnumerable<BackupName> Outdated(IEnumerable<long> generations, long recordedGeneration)
+    private static IEnumerable<BackupFileName> Outdated(IEnumerable<long> generations, long recordedGeneration)
     {
-        BackupName[] fulls =
-            [.. generations.Select((generation, at) => new BackupName(1, default, 0, at + 1, BackupName.FullId(generation, at << 2), 0))];
-        BackupHistory history = new(1, fulls.Concat(fulls.Select(full => full with { From = full.Revision })));
-        return BackupRetention.Outdated(history, new BackupState { Full = fulls[^1], Generation = recordedGeneration }, keep: 2);
+        BackupFileName[] fulls =
+            [.. generations.Select(
+                (generation, at) => new BackupFileName(1, default, 0, at + 1, BackupFileName.CreateFullBackupId(generation, at << 2), 0))];
+        BackupHistory history = new(1, fulls.Concat(fulls.Select(full => full with { FromRevision = full.Revision })));
+        return BackupRetention.FindOutdatedFiles(history, new BackupState { LastFullBackup = fulls[^1], Generation = recordedGeneration }, keep: 2);
     }
 
     private static Task<KeyValueStore> OpenAsync(Site site, BackupOptions backup, WallClock clock) => site.OpenAsync(new KeyValueStoreOptions

@@ -138,7 +138,7 @@ public sealed class SavingTests
         for (int step = 0; step < 1000; step++)
         {
             time.Advance(TimeSpan.FromMilliseconds(stepMilliseconds));
-            pace.Step();
+            pace.ThrottleAfterStep();
         }
 
         Assert.InRange(time.GetElapsedTime(start).TotalMilliseconds, totalMilliseconds - 50, totalMilliseconds + 50);
@@ -219,7 +219,7 @@ public sealed class SavingTests
         string path = Assert.Single(site.Files(pattern));
         if (isCut)
             await File.WriteAllBytesAsync(site.PathOf("cut"), (await File.ReadAllBytesAsync(path))[..^9]);
-        BusyFiles.Move(isCut ? site.PathOf("cut") : path, isCut ? path : site.PathOf("gone"), overwrite: true);
+        RetryingFileOperations.Move(isCut ? site.PathOf("cut") : path, isCut ? path : site.PathOf("gone"), overwrite: true);
 
         await Until.True(() => Reported(site, output) > 0, "it is told");
         await Site.SavedAsync(store);
@@ -336,17 +336,17 @@ public sealed class SavingTests
     [Fact]
     public void A_restore_ignores_the_late_files_of_a_deposed_leader()
     {
-        static BackupName File(int second, long from, long to, long id, long parent) =>
+        static BackupFileName File(int second, long from, long to, long id, long parent) =>
             new(1, DateTimeOffset.UnixEpoch.AddSeconds(second), from, to, id, parent);
-        BackupName[] own = [File(1, 5, 6, 1, 0), File(3, 6, 8, 3, 1), File(4, 8, 12, 4, 3)];
-        BackupName late = File(99, 6, 8, 2, 1);
+        BackupFileName[] own = [File(1, 5, 6, 1, 0), File(3, 6, 8, 3, 1), File(4, 8, 12, 4, 3)];
+        BackupFileName late = File(99, 6, 8, 2, 1);
         MemoryTarget target = new();
-        foreach (BackupName name in own.Append(late).Append(File(1, 0, 5, 1, 0)))
+        foreach (BackupFileName name in own.Append(late).Append(File(1, 0, 5, 1, 0)))
             target.Files[name.ToString()] = [];
 
-        RestorePlan plan = new BackupCatalog(new BackupReader(target, TimeProvider.System, null, default)).Choose(new RestoreOptions(), default);
+        RestorePlan plan = new BackupCatalog(new BackupReader(target, TimeProvider.System, null, default)).ChoosePlan(new RestoreOptions(), default);
 
-        Assert.Equal(own, plan.History.Between(plan.Fulls.First(), plan.Last));
+        Assert.Equal(own, plan.History.ChangeFilesBetween(plan.FullBackups.First(), plan.LastChangeFile));
     }
 
     private static int Reported(Site site, string words) => site.Log.Lines.Count(line => line.Contains(words, StringComparison.Ordinal));

@@ -40,7 +40,7 @@ public sealed class ResultCodecTests
 
     private static StoreResult Result(SplittableRandom random) => new()
     {
-        Status = (StoreStatus)random.Range(1, 5),
+        Status = (StoreCommandStatus)random.Range(1, 5),
         Revision = random.Next(long.MaxValue),
         CompactedRevision = random.Next(1000),
         RequestedRevision = random.Next(1000) - 500,

@@ -29,16 +29,16 @@ public sealed class SecondFormatTests
             new RecordChange { Name = "ä", IsDeletion = true, Version = 7 },
             new RecordChange { Name = "c" },
         ]),
-        new ChangeAlarmCommand(new StoreAlarm { Kind = AlarmKind.Corrupt, Member = new NodeId(3), EndsByItself = true }, clears: false),
-        new ReadLeasesCommand(3, [new LeaseReading(1, 2, 3), new LeaseReading(-1, long.MaxValue, 0)]),
+        new ChangeAlarmCommand(new StoreAlarm { Kind = AlarmKind.Corrupt, Member = new NodeId(3), EndsByItself = true }, clearsAlarm: false),
+        new RecordLeaseTimesCommand(3, [new LeaseRemainingTime(1, 2, 3), new LeaseRemainingTime(-1, long.MaxValue, 0)]),
     ];
 
     [Fact]
     public void A_clock_reading_matches_its_documented_bytes_and_needs_the_sixth_format()
     {
-        ClockReading clock = new(new ClockTime(4, 5), [(new NodeId(6), 7)]);
+        ClockReading clock = new(new ClusterTime(4, 5), [(new NodeId(6), 7)]);
 
-        ReadOnlyMemory<byte> bytes = CommandCodec.Write(new ReadLeasesCommand(9, [new LeaseReading(1, 2, 3)], clock));
+        ReadOnlyMemory<byte> bytes = CommandCodec.Write(new RecordLeaseTimesCommand(9, [new LeaseRemainingTime(1, 2, 3)], clock));
 
         Assert.Equal([6, 16, 9, 1, 1, 0, 0, 0, 0, 0, 0, 0, 2, 3, 4, 5, 1, 6, 7], bytes.ToArray());
         Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(bytes, MachineFormat.Sixth, out StoreCommand? read));

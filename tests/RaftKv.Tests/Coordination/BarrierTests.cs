@@ -38,7 +38,8 @@ public sealed class BarrierTests
         givesUp.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
         ManualTime time = new();
-        Task frozen = new Coordinator(store, time).Barriers.SignalAndWaitAsync("b", 3, new WaitOptions { WaitTimeout = Timeout.InfiniteTimeSpan })
+        Task frozen = new CoordinationServices(store, time).Barriers.SignalAndWaitAsync(
+            "b", 3, new WaitOptions { WaitTimeout = Timeout.InfiniteTimeSpan })
             .AsTask();
         await LockTests.UntilInLineAsync(member, "b", 1);
         long location = (await store.RangeAsync(KeyRange.Prefix("b/"))).Items[0].CreateRevision;
@@ -63,7 +64,7 @@ public sealed class BarrierTests
         (KeyValueStore store, ManualTime time, TaskCompletionSource reconnected) = (member.Store, new(), new());
         WaitOptions endless = new() { WaitTimeout = Timeout.InfiniteTimeSpan };
         InterposedClient cutOff = new(store);
-        Task first = new Coordinator(cutOff, time).Barriers.SignalAndWaitAsync("b", participants, endless).AsTask();
+        Task first = new CoordinationServices(cutOff, time).Barriers.SignalAndWaitAsync("b", participants, endless).AsTask();
         await LockTests.UntilInLineAsync(member, "b", 1);
         await member.SettleAsync();
         cutOff.Before = call => call == "Revoke" ? Interposed.NoLeader(call) : reconnected.Task;
@@ -109,7 +110,7 @@ public sealed class BarrierTests
             },
             After = _ => Task.FromResult(Interlocked.Decrement(ref count)),
         };
-        Barriers barriers = new Coordinator(store, new ManualTime()).Barriers;
+        Barriers barriers = new CoordinationServices(store, new ManualTime()).Barriers;
         using CancellationTokenSource givesUp = new();
         Task[] waiting = [.. Enumerable.Range(0, Callers - 1).Select(caller =>
             barriers.SignalAndWaitAsync("b", Callers, LockTests.TenMinutes, caller == 100 ? givesUp.Token : default).AsTask())];
@@ -125,12 +126,13 @@ public sealed class BarrierTests
         await Task.WhenAll([.. waiting, member.Store.Barriers.SignalAndWaitAsync("b", Callers).AsTask()]);
 
         await member.SettleAsync();
-        Assert.InRange(store.Calls.Count(static call => call == "Grant"), 1, WaiterAdmission.AdmittedMax + Callers / LocalBarrier.KeysPerLease + 1);
+        Assert.InRange(
+            store.Calls.Count(static call => call == "Grant"), 1, WaiterConcurrencyLimiter.AdmittedMax + Callers / LocalBarrier.KeysPerLease + 1);
         Assert.Equal(1, store.Calls.Count(static call => call == "Watch"));
-        Assert.InRange(inFlight.Max(), 1, 2 * WaiterAdmission.AdmittedMax);
+        Assert.InRange(inFlight.Max(), 1, 2 * WaiterConcurrencyLimiter.AdmittedMax);
         await LockTests.UntilInLineAsync(member, "b", 0);
     });
 
     private static async Task<KeyValue[]> ParticipantsAsync(KeyValueStore store) =>
-        [.. (await store.RangeAsync(KeyRange.Prefix("b/"))).Items.Where(ContenderKey.Matches)];
+        [.. (await store.RangeAsync(KeyRange.Prefix("b/"))).Items.Where(LockKeyMatcher.Matches)];
 }

@@ -36,7 +36,7 @@ public sealed class BurstTests
     {
         InterposedClient store = new(member.Store);
         ManualTime time = new();
-        Locks locks = new Coordinator(store, time).Locks;
+        Locks locks = new CoordinationServices(store, time).Locks;
         LockOptions brief = new() { TimeToLive = TimeSpan.FromSeconds(9) };
         await using LockHandle unrelated = await locks.AcquireAsync("unrelated", brief);
 

@@ -54,17 +54,17 @@ public sealed class CostTests
         StoreWorld world = new(seed: 1, members: 1);
         KeyValueStore member = world.Store(world.Cluster.Nodes[0]);
         InterposedMember store = new(member);
-        Coordinator process = new(store, member.Time);
+        CoordinationServices process = new(store, member.Time);
         TaskCompletionSource allArrived = new();
         List<Task> participants = [];
         if (primitive == "shared lock behind a writer")
         {
-            participants.Add(ParticipateAsync(Coordinator.Of(member), "lock", count, allArrived.Task));
+            participants.Add(ParticipateAsync(CoordinationServices.Of(member), "lock", count, allArrived.Task));
             world.Cluster.Run(1_000_000);
         }
         for (int i = 0; i < count; i++)
         {
-            process = hasManyProcesses ? new Coordinator(store, member.Time) : process;
+            process = hasManyProcesses ? new CoordinationServices(store, member.Time) : process;
             participants.Add(ParticipateAsync(process, primitive, count, allArrived.Task));
             // Optimistic writers of one key retry after each conflict, so only their uncontended cost is constant.
             if (primitive is "counter" or "transaction")
@@ -78,7 +78,7 @@ public sealed class CostTests
         return ((double)store.KeysReturned / count, (double)store.Calls.Count(static call => call is "Transact" or "Grant" or "Revoke") / count);
     }
 
-    private static async Task ParticipateAsync(Coordinator process, string primitive, int count, Task allArrived)
+    private static async Task ParticipateAsync(CoordinationServices process, string primitive, int count, Task allArrived)
     {
         switch (primitive)
         {
@@ -128,7 +128,7 @@ public sealed class CostTests
         return true;
     }
 
-    private static async Task<IAsyncDisposable> HoldAsync(Coordinator process, string primitive) => primitive switch
+    private static async Task<IAsyncDisposable> HoldAsync(CoordinationServices process, string primitive) => primitive switch
     {
         "lock" => await process.Locks.AcquireAsync("name", LockTests.TenMinutes),
         "shared lock" or "shared lock behind a writer" => await process.Locks.AcquireAsync("name", Shared),

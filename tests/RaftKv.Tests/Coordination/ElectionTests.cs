@@ -81,7 +81,7 @@ public sealed class ElectionTests
     {
         ManualTime time = new();
         InterposedClient store = new(member.Store) { Before = Interposed.NoLeader };
-        Elections elections = new Coordinator(store, time).Elections;
+        Elections elections = new CoordinationServices(store, time).Elections;
         await using IAsyncEnumerator<Leadership> leads = elections.LeadAsync("scheduler", "me"u8.ToArray()).GetAsyncEnumerator();
         await using IAsyncEnumerator<ElectedLeader> sees = elections.ObserveAsync("scheduler").GetAsyncEnumerator();
 
@@ -93,7 +93,8 @@ public sealed class ElectionTests
 
         Assert.True(await leading && await seeing);
         Assert.Equal(leads.Current.FencingToken, sees.Current.FencingToken);
-        await Assert.ThrowsAsync<RaftKvException>(() => new Coordinator(new InterposedClient(member.Store) { Before = Interposed.NoLeader }, time)
+        await Assert.ThrowsAsync<RaftKvException>(
+            () => new CoordinationServices(new InterposedClient(member.Store) { Before = Interposed.NoLeader }, time)
             .Elections.GetLeaderAsync("scheduler").AsTask());
     });
 
@@ -101,7 +102,7 @@ public sealed class ElectionTests
     public void A_leader_whose_lease_expired_campaigns_again() => SimulatedMember.Run(async member =>
     {
         ManualTime time = new();
-        await using IAsyncEnumerator<Leadership> leads = new Coordinator(member.Store, time).Elections
+        await using IAsyncEnumerator<Leadership> leads = new CoordinationServices(member.Store, time).Elections
             .LeadAsync("scheduler", default).GetAsyncEnumerator();
         Assert.True(await leads.MoveNextAsync());
         Leadership former = leads.Current;

@@ -76,7 +76,7 @@ public sealed class HotKeyTests
     {
         IKeyValueStore store = isRemote ? new InterposedClient(member.Store) : member.Store;
         long revision = (await store.PutAsync(Key, "0")).Revision;
-        member.Cluster.Nodes[0].Conditions.FlushMicros = SlowFlushMicros;
+        member.Cluster.Nodes[0].Conditions.FlushDelayMicros = SlowFlushMicros;
         long start = member.Cluster.NowMicros;
 
         long?[] results = await Task.WhenAll(Enumerable.Range(0, 64).Select(_ => UpdateAsync(store, static old => old + 1)));
@@ -189,7 +189,7 @@ public sealed class HotKeyTests
     private static void RunOnThree(long flushMicros, Func<SimulatedMember, Task> test) => SimulatedMember.Run(members: 3, leaseTime: null, member =>
     {
         foreach (SimulatedNode node in member.Cluster.Nodes)
-            node.Conditions.FlushMicros = flushMicros;
+            node.Conditions.FlushDelayMicros = flushMicros;
         return test(member);
     });
 

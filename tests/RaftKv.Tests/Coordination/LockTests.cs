@@ -101,7 +101,7 @@ public sealed class LockTests
     public void Acquiring_and_releasing_a_lock_cost_one_write_each() => SimulatedMember.Run(async member =>
     {
         InterposedClient store = new(member.Store);
-        Locks locks = new Coordinator(store, new ManualTime()).Locks;
+        Locks locks = new CoordinationServices(store, new ManualTime()).Locks;
         await (await locks.AcquireAsync("first", TenMinutes)).DisposeAsync();
         store.Calls.Clear();
 
@@ -117,7 +117,7 @@ public sealed class LockTests
     public void Releasing_a_lock_wakes_only_one_waiter() => SimulatedMember.Run(async member =>
     {
         InterposedClient[] processes = [new(member.Store), new(member.Store)];
-        Locks[] locks = [.. processes.Select(store => new Coordinator(store, new ManualTime()).Locks)];
+        Locks[] locks = [.. processes.Select(store => new CoordinationServices(store, new ManualTime()).Locks)];
         LockHandle held = await locks[0].AcquireAsync("job", TenMinutes);
         List<Task<LockHandle>> waiting = [];
         for (int i = 1; i <= 20; i++)

@@ -13,11 +13,11 @@ public sealed class LostLockTests
     {
         InterposedClient store = new(member.Store);
         ManualTime time = new();
-        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
+        await using LockHandle held = await new CoordinationServices(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
         HeldLease lease = held.WaitEntry.Lease;
 
         time.Advance(TimeSpan.FromMinutes(8.9));
-        await member.UntilAsync(() => lease.SentAt == time.GetTimestamp(), "the lock was kept alive");
+        await member.UntilAsync(() => lease.RenewalSentAt == time.GetTimestamp(), "the lock was kept alive");
         store.Before = call => call == "KeepAlive" ? Interposed.NoLeader(call) : Task.CompletedTask;
         time.Advance(TimeSpan.FromMinutes(8.9));
         Assert.True(held.IsHeld && !held.Lost.IsCancellationRequested);
@@ -39,7 +39,7 @@ public sealed class LostLockTests
             time.Advance(call is "Grant" or "KeepAlive" ? TimeSpan.FromMinutes(5) : TimeSpan.Zero);
             return Task.CompletedTask;
         };
-        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
+        await using LockHandle held = await new CoordinationServices(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
 
         Assert.True(held.IsHeld);
         store.Before = call => call == "KeepAlive" ? Interposed.NoLeader(call) : Task.CompletedTask;
@@ -52,7 +52,7 @@ public sealed class LostLockTests
     public void A_holder_is_notified_when_its_lease_is_revoked() => SimulatedMember.Run(async member =>
     {
         ManualTime time = new();
-        LockHandle held = await new Coordinator(member.Store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
+        LockHandle held = await new CoordinationServices(member.Store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
 
         await member.Store.Leases.RevokeAsync(Assert.Single(await member.Store.Leases.ListAsync()));
         time.Advance(TimeSpan.FromMinutes(3));
@@ -67,7 +67,7 @@ public sealed class LostLockTests
     {
         InterposedClient store = new(member.Store) { RefusesWatches = true };
         ManualTime time = new();
-        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
+        await using LockHandle held = await new CoordinationServices(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
         time.Advance(TimeSpan.FromSeconds(1));
         await member.UntilAsync(() => store.Calls.Contains("Watch"), "it has tried to watch");
 
@@ -110,7 +110,7 @@ public sealed class LostLockTests
         LockHandle held = await store.Locks.AcquireAsync("job");
         ManualTime time = new();
         LockOptions patient = new() { TimeToLive = TimeSpan.FromMinutes(10), WaitTimeout = Timeout.InfiniteTimeSpan };
-        Task<LockHandle> waiting = new Coordinator(store, time).Locks.AcquireAsync("job", patient).AsTask();
+        Task<LockHandle> waiting = new CoordinationServices(store, time).Locks.AcquireAsync("job", patient).AsTask();
         await LockTests.UntilInLineAsync(member, "job", 2);
         long location = await NewestAsync(store);
 

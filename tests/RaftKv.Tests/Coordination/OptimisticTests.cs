@@ -76,7 +76,7 @@ public sealed class OptimisticTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
-        OptimisticRunner runner = new Coordinator(member.Store, time).Transactions;
+        OptimisticTransactionRunner runner = new CoordinationServices(member.Store, time).Transactions;
 
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await runner.RunAsync(
             async keys =>
@@ -95,7 +95,7 @@ public sealed class OptimisticTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
-        KeyQueues queues = new(member.Store, time);
+        LocalKeyLockTable queues = new(member.Store, time);
         using IDisposable hanging = queues.TryEnter(["a", "b"])!;
         using IDisposable? elsewhere = queues.TryEnter(["c"]);
         Task<IDisposable> waiting = queues.EnterAsync(["b"], CancellationToken.None).AsTask();

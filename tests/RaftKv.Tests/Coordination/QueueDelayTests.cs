@@ -66,17 +66,17 @@ public sealed class QueueDelayTests
     [Fact]
     public void A_consumer_that_has_dropped_a_late_delay_reads_the_queue_again_when_that_delay_is_next()
     {
-        ItemIndex index = new();
+        QueueItemIndex index = new();
         for (int i = 0; index.Delayed.Count == i; i++)
             index.Set(new DelayedItem($"{i}", Start.AddSeconds(i)));
         while (index.Delayed.Count > 1)
             index.Remove(index.Delayed.Min!.Id);
         index.Set(new DelayedItem("latest", Start.AddYears(1)));
-        Assert.False(index.LacksNextDelay);
+        Assert.False(index.IsNextDelayedItemEvicted);
 
         index.Remove(index.Delayed.Min!.Id);
 
-        Assert.True(index.LacksNextDelay);
+        Assert.True(index.IsNextDelayedItemEvicted);
     }
 
     public static MatrixTheoryData<int, int, bool> WrongClocks => new([-1, 1], [0, 1], [false, true]);

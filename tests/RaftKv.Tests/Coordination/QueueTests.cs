@@ -84,7 +84,7 @@ public sealed class QueueTests
         KeyValueStore store = member.Store;
         ManualTime time = new();
         WaitOptions patient = new() { WaitTimeout = Timeout.InfiniteTimeSpan };
-        Task<QueueItem?> frozen = new Coordinator(store, time).Queues.TakeAsync("jobs", patient).AsTask();
+        Task<QueueItem?> frozen = new CoordinationServices(store, time).Queues.TakeAsync("jobs", patient).AsTask();
         await UntilWaitingAsync(member, 1);
         using CancellationTokenSource givesUp = new();
         Task<QueueItem?> cancelled = store.Queues.TakeAsync("jobs", patient, givesUp.Token).AsTask();
@@ -105,7 +105,7 @@ public sealed class QueueTests
         InterposedClient store = new(member.Store);
         ManualTime time = new();
         using CancellationTokenSource stop = new();
-        Coordinator[] processes = [new(store, time), new(store, time)];
+        CoordinationServices[] processes = [new(store, time), new(store, time)];
         Task consumers = Task.WhenAll(
             Enumerable.Range(0, 2).Select(i => processes[i].Queues.TakeAsync("jobs", LockTests.TenMinutes, stop.Token).AsTask()));
         await UntilWaitingAsync(member, 2);
@@ -201,5 +201,5 @@ public sealed class QueueTests
     }
 
     private static Task UntilWaitingAsync(SimulatedMember member, int processes) =>
-        member.UntilAsync(async () => await member.Store.CountAsync(new QueueKeys("jobs").Waiting.All) == processes, "the consumers wait");
+        member.UntilAsync(async () => await member.Store.CountAsync(new QueueKeys("jobs").WaitingProcesses.All) == processes, "the consumers wait");
 }

@@ -76,7 +76,7 @@ public sealed class SemaphoreTests
     public void Releasing_a_semaphore_admits_one_waiter_without_waking_all_the_others() => SimulatedMember.Run(async member =>
     {
         InterposedClient store = new(member.Store);
-        Semaphores semaphores = new Coordinator(store, new ManualTime()).Semaphores;
+        Semaphores semaphores = new CoordinationServices(store, new ManualTime()).Semaphores;
         Task<SemaphoreHandle> AcquireAsync() => semaphores.AcquireAsync("s", 2, LockTests.TenMinutes).AsTask();
         SemaphoreHandle[] held = [await AcquireAsync(), await AcquireAsync()];
         Task<SemaphoreHandle>[] locations = [.. Enumerable.Range(0, 30).Select(_ => AcquireAsync())];

@@ -32,7 +32,7 @@ public sealed class ServiceTests
     {
         InterposedClient store = new(member.Store);
         ManualTime time = new();
-        Services services = new Coordinator(store, time).Services;
+        Services services = new CoordinationServices(store, time).Services;
         await using ServiceRegistration registration = await services.RegisterAsync("billing", "a:1"u8.ToArray());
         long since = Assert.Single(await services.ListAsync("billing")).Since;
 

@@ -20,7 +20,8 @@ public sealed class StarvedHolderTests
             while (clock.GetElapsedTime(0) < 2 * brief.TimeToLive)
             {
                 clock.Advance(0.4 * brief.TimeToLive);
-                Assert.True(SpinWait.SpinUntil(() => held.WaitEntry.Lease.SentAt == clock.GetTimestamp(), Until.WaitLimit), "No renewal succeeded.");
+                Assert.True(
+                    SpinWait.SpinUntil(() => held.WaitEntry.Lease.RenewalSentAt == clock.GetTimestamp(), Until.WaitLimit), "No renewal succeeded.");
                 member.Store.PutAsync("k", "v").AsTask().Wait();
                 Assert.True(held.IsHeld);
             }

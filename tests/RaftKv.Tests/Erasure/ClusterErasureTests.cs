@@ -134,13 +134,15 @@ public sealed class ClusterErasureTests
     {
         SimulatedNode learner = OpenWithLearner();
         _world.Run(Store.Records.ChangeAsync(
-            [.. Enumerable.Range(100, FormerMembers.CountMax + 10).Select(static id => FormerMemberRecords.Add(new NodeId(id), address: null))]));
+            [.. Enumerable.Range(100, FormerMemberRecordCleaner.CountMax + 10).Select(
+                static id => FormerMemberRecords.CreateAddChange(new NodeId(id), address: null))]));
 
         Leave(learner);
         _world.Cluster.Run(2_000_000);
 
         NodeId[] listed = [.. Status().FormerMembers.Select(static member => member.NodeId)];
-        Assert.Equal((FormerMembers.CountMax + 1, true, true), (listed.Length, listed.Contains(NodeId.None), listed.Contains(learner.Id)));
+        Assert.Equal(
+            (FormerMemberRecordCleaner.CountMax + 1, true, true), (listed.Length, listed.Contains(NodeId.None), listed.Contains(learner.Id)));
     }
 
     [Long]
@@ -215,7 +217,7 @@ public sealed class ClusterErasureTests
     private void Admit(SimulatedNode node)
     {
         _world.Store(node);
-        SimulatedMembership change = Leader.Change(MembershipChange.Admit(node.Id, $"node{node.Id}:7000"));
+        SimulatedMembership change = Leader.Change(MembershipChange.AdmitAsLearner(node.Id, $"node{node.Id}:7000"));
         _world.Cluster.RunUntil(() => change.IsOver);
     }
 

@@ -5,7 +5,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Leases;
 
-/// <summary>Source: <see cref="LeaseRouter"/>.</summary>
+/// <summary>Source: <see cref="LeaseRequestRouter"/>.</summary>
 public sealed class LeaseRouterTests
 {
     private const long Second = 1_000_000;

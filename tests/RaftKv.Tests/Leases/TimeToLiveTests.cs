@@ -64,8 +64,8 @@ public sealed class TimeToLiveTests
     public async Task The_TTL_starts_at_the_write_despite_a_slow_call_or_a_frozen_clock(bool isClockWrong)
     {
         await using KeyValueStore store = await OpenAsync();
-        SharedLeases leases = new(store.Leases, isClockWrong ? new ManualTime() : _time);
-        await leases.TakeAsync(Put, forceNew: false, default);
+        SharedLeasePool leases = new(store.Leases, isClockWrong ? new ManualTime() : _time);
+        await leases.AssignLeaseAsync(Put, forceNew: false, default);
         _time.Advance(isClockWrong ? Minute * 0.9 : default);
 
         long lease = await leases.WriteAsync([Put], async ids =>
@@ -87,7 +87,7 @@ public sealed class TimeToLiveTests
         await store.Leases.RevokeAsync((await store.GetAsync("a"))!.Lease);
 
         await store.PutAsync("b", "", options);
-        RaftKvException slow = await Assert.ThrowsAsync<RaftKvException>(async () => await new SharedLeases(store.Leases, _time).WriteAsync(
+        RaftKvException slow = await Assert.ThrowsAsync<RaftKvException>(async () => await new SharedLeasePool(store.Leases, _time).WriteAsync(
             [Put],
             async ids =>
             {
@@ -108,7 +108,7 @@ public sealed class TimeToLiveTests
     {
         await using KeyValueStore store = await OpenAsync();
         RaftKvException timeout = new("No leader responded.", WriteOutcome.NotApplied) { Error = RaftKvError.Timeout };
-        SharedLeases leases = new(new Interposed(store) { Before = call => call == "KeepAlive" ? throw timeout : Task.CompletedTask }, _time);
+        SharedLeasePool leases = new(new Interposed(store) { Before = call => call == "KeepAlive" ? throw timeout : Task.CompletedTask }, _time);
         int attempts = 0;
 
         await leases.WriteAsync([Put], async ids =>
@@ -129,7 +129,7 @@ public sealed class TimeToLiveTests
     {
         await using KeyValueStore store = await OpenAsync();
         RaftKvException doubt = new("The write may still happen.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout };
-        SharedLeases leases = new(new Interposed(store) { After = call => call == failing ? throw doubt : Task.CompletedTask }, _time);
+        SharedLeasePool leases = new(new Interposed(store) { After = call => call == failing ? throw doubt : Task.CompletedTask }, _time);
 
         Exception? failure = await Record.ExceptionAsync(
             async () => await leases.WriteAsync([Put], ids => store.PutAsync("k", "", new PutOptions { Lease = ids[0] }), default));

@@ -77,12 +77,13 @@ public sealed class UnusedLeaseTests
     {
         using MvccStore store = MvccStore.Open(new MemoryDirectory(), new MvccOptions());
         using MvccWriteTransaction batch = store.BeginWrite();
-        StoredLeases leases = new(batch);
-        long[] ids = [ExpiryLeaseIds.MapIntoRange(1), ExpiryLeaseIds.MapIntoRange(2)];
+        StoredLeaseTable leases = new(batch);
+        long[] ids = [TtlLeaseIdRange.MapIntoRange(1), TtlLeaseIdRange.MapIntoRange(2)];
         Assert.All(ids, id => Assert.True(leases.TryGrant(id, timeToLive: 1000, grantIndex: 1)));
         batch.Put("k"u8, "v"u8, ids[0]);
 
-        leases.ApplyReadings(new ReadLeasesCommand(1, [.. ids.Select(static id => new LeaseReading(id, 1, LeaseReading.Unused))]), index: 2);
+        leases.ApplyReadings(new RecordLeaseTimesCommand(
+            1, [.. ids.Select(static id => new LeaseRemainingTime(id, 1, LeaseRemainingTime.UnusedLeaseMarker))]), index: 2);
 
         Assert.Equal([true, false], ids.Select(leases.Exists));
         Assert.NotNull(batch.Get("k"u8));

@@ -94,8 +94,8 @@ public sealed class ApplyMemoryTests : IDisposable
 
         CollectedResults results = Apply([.. Enumerable.Repeat(put, 10)]);
 
-        Assert.Equal(3, Enumerable.Range(0, 10).Count(i => results[i].Status == StoreStatus.Applied));
-        Assert.Equal((StoreStatus.AppliedUnanswered, 12), (results[9].Status, _machine.Store.Revision));
+        Assert.Equal(3, Enumerable.Range(0, 10).Count(i => results[i].Status == StoreCommandStatus.Applied));
+        Assert.Equal((StoreCommandStatus.AppliedUnanswered, 12), (results[9].Status, _machine.Store.Revision));
     }
 
     public void Dispose()

@@ -104,14 +104,14 @@ public sealed class HistoryBytesTests
         await Until.True(
             () =>
             {
-                store.History.Update(usedBytes: 1L << 30);
-                return store.History.BytesMax == (isBounded ? 256 * Megabyte : 0);
+                store.HistoryMonitor.Update(usedBytes: 1L << 30);
+                return store.HistoryMonitor.BytesMax == (isBounded ? 256 * Megabyte : 0);
             },
             "the bound is known");
         Assert.Equal(isBounded, await store.Records.GetAsync(PredatesPeers) is null);
 
-        await store.Records.ChangeAsync([store.History.Policy.CreateObjectsLimitRecord(usedBytes: 0)!]);
-        await Until.True(() => store.History.Policy.ReadLimit() == 256 * Megabyte, "an object or an integration has bounded the small store");
+        await store.Records.ChangeAsync([store.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 0)!]);
+        await Until.True(() => store.HistoryMonitor.Policy.ReadLimit() == 256 * Megabyte, "an object or an integration has bounded the small store");
     }
 
     [Theory]
@@ -125,13 +125,13 @@ public sealed class HistoryBytesTests
         await using (KeyValueStore alone = await KeyValueStore.OpenAsync(new() { DataDirectory = folder.Path, NodeId = new NodeId(id) }))
         {
             // Leaves the directory as earlier releases did, without a record.
-            alone.History.Policy.IsRecorded = true;
+            alone.HistoryMonitor.Policy.IsDecisionRecorded = true;
             await alone.WaitForLeaderAsync();
         }
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
 
-        Assert.Equal(0, store.History.Policy.ReadLimit());
+        Assert.Equal(0, store.HistoryMonitor.Policy.ReadLimit());
         await Until.True(async () => await store.Records.GetAsync(PredatesPeers) is not null, "the decision is recorded");
     }
 
@@ -158,8 +158,8 @@ public sealed class HistoryBytesTests
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
 
-        Assert.Equal(256 * Megabyte, store.History.Policy.ReadLimit());
-        Assert.Null(store.History.Policy.PendingRecord);
+        Assert.Equal(256 * Megabyte, store.HistoryMonitor.Policy.ReadLimit());
+        Assert.Null(store.HistoryMonitor.Policy.PendingRecordCommand);
     }
 
     private static KeyValueStoreOptions WithPeers(TemporaryFolder folder, IPEndPoint address) =>

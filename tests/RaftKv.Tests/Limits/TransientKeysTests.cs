@@ -13,7 +13,8 @@ namespace RaftKv.Tests.Limits;
 /// <summary>Keys whose old values are dropped: by the same rule on all members, and only once all of them know it.</summary>
 public sealed class TransientKeysTests
 {
-    private static readonly StoreCommand Declaration = new ChangeRecordsCommand([TransientRecords.Add("c/"u8.ToArray(), new byte[1])]);
+    private static readonly StoreCommand Declaration = new ChangeRecordsCommand(
+        [TransientValueRuleRecords.CreateAddChange("c/"u8.ToArray(), new byte[1])]);
 
     [Theory]
     [InlineData(MachineFormat.Third, 3000)]
@@ -73,7 +74,7 @@ public sealed class TransientKeysTests
     private static uint Hash(KeyValueStateMachine machine)
     {
         using MvccReadTransaction view = machine.Store.BeginRead();
-        Assert.Equal(RevisionStatus.Ok, view.TryHash(0, TransientRecords.Read(view), out uint hash));
+        Assert.Equal(RevisionStatus.Ok, view.TryHash(0, TransientValueRuleRecords.Read(view), out uint hash));
         return hash;
     }
 

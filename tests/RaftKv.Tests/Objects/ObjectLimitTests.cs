@@ -9,7 +9,7 @@ namespace RaftKv.Tests.Objects;
 /// <summary>No command and no snapshot stops an object permanently.</summary>
 public sealed partial class ObjectLimitTests
 {
-    private static readonly ObjectKeys Keys = new("bank");
+    private static readonly ObjectKeyLayout Keys = new("bank");
 
     [Theory]
     [InlineData(true)]
@@ -70,7 +70,7 @@ public sealed partial class ObjectLimitTests
 
         Assert.Equal(isCompressible ? null : RaftKvError.NoSpace, (failure as RaftKvException)?.Error);
         Assert.Equal(isCompressible, bank.Warning?.Contains("Raise StoreBytesMax", StringComparison.Ordinal) != true);
-        Assert.Equal(0, new ObjectReader(member.Store.Objects.Reader, Keys).ReadOrphanChunkRevision());
+        Assert.Equal(0, new StoredObjectReader(member.Store.Objects.Reader, Keys).ReadOrphanChunkRevision());
         await member.PutAsync("still writable");
         await bank.ExecuteAsync(new Grow(1, isCompressible));
         Assert.Equal((5 << 20) + 2, await Open(member.Store).QueryAsync(state => state.Notes.Sum(note => note.Length)));
@@ -81,7 +81,7 @@ public sealed partial class ObjectLimitTests
     {
         StoreWorld world = new(seed: 1);
         KeyValueStore store = world.Store(world.Cluster.Nodes[0]);
-        world.Run(store.PutAsync(Keys.Chunk(revision: 1, index: 0), new byte[100]));
+        world.Run(store.PutAsync(Keys.ChunkKey(revision: 1, index: 0), new byte[100]));
 
         Open(store);
         world.Cluster.Run(30_000_000);

@@ -15,7 +15,7 @@ public sealed class ObjectOutcomeTests
 {
     private const long Second = 1_000_000;
 
-    private static readonly ObjectKeys Keys = new("journal");
+    private static readonly ObjectKeyLayout Keys = new("journal");
     private static readonly JournalBuild Old = new(IsFixed: false);
     private static readonly JournalBuild Fixed = new(IsFixed: true);
 
@@ -186,7 +186,7 @@ public sealed class ObjectOutcomeTests
         await using OneMember member = await OneMember.OpenAsync(storeBytesMax: 16 << 20);
         using (ReplicatedObject<Journal> first = Fixed.Open(member.Store))
             await PostAsync(first, 1);
-        await member.Store.TransactAsync(Entry(Keys.Entry(seenRevision: 1, id: 1), new Posting(2, PostingKind.Disputed)));
+        await member.Store.TransactAsync(Entry(Keys.EntryKey(seenRevision: 1, id: 1), new Posting(2, PostingKind.Disputed)));
         using ReplicatedObject<Journal> running = Fixed.Open(member.Store);
         await Until.True(async () => await running.QueryAsync(journal => journal.Ids.Count, serializable: true) == 2, "the command is applied");
         await Assert.ThrowsAsync<RaftKvException>(async () =>
@@ -230,8 +230,8 @@ public sealed class ObjectOutcomeTests
     }
 
     private static Transaction Entry(byte[] key, Posting command) => Transaction.Always(
-        Operation.Put(key, new ObjectEntry { Commands = [Old.WriteCommand(command)] }.Write(key, isTransient: false)),
-        Operation.Put(Keys.Counter.Start, default));
+        Operation.Put(key, new ObjectLogEntry { Commands = [Old.WriteCommand(command)] }.Write(key, isTransient: false)),
+        Operation.Put(Keys.EntryCounterKey.Start, default));
 
     private static ValueTask<int> PostAsync(ReplicatedObject<Journal> replica, int id, PostingKind kind = PostingKind.Valid) =>
         replica.ExecuteAsync<int>(new Posting(id, kind));

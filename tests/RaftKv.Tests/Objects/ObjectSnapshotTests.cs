@@ -10,7 +10,7 @@ namespace RaftKv.Tests.Objects;
 /// <summary>Snapshots of objects, replicas that are behind them, and what they find out.</summary>
 public sealed class ObjectSnapshotTests
 {
-    private static readonly ObjectKeys Keys = new("bank");
+    private static readonly ObjectKeyLayout Keys = new("bank");
 
     [Fact]
     public async Task A_state_larger_than_a_request_is_snapshotted_automatically_and_restores_without_the_log()
@@ -21,7 +21,7 @@ public sealed class ObjectSnapshotTests
         await bank.ExecuteAsync(new Note(new string('x', 1_000_000)));
         await bank.ExecuteAsync(new Note(new string('x', 1_400_000)));
 
-        await Until.True(async () => await member.Store.CountAsync(Keys.Header) == 1, "a snapshot is stored");
+        await Until.True(async () => await member.Store.CountAsync(Keys.SnapshotHeaderKey) == 1, "a snapshot is stored");
         await SnapshotAndTruncateAsync(member.Store, bank);
 
         Assert.Equal(0, await member.Store.CountAsync(Keys.Entries));
@@ -62,10 +62,10 @@ public sealed class ObjectSnapshotTests
         for (int i = 0; i < 4; i++)
             await bank.ExecuteAsync(new Note("early"));
         await bank.SnapshotAsync();
-        long snapshot = SnapshotHeader.Read((await member.Store.GetAsync(Keys.Header.Start))!).Revision;
-        byte[] key = Keys.Entry(seenRevision: 3, id: 1);
-        ReadOnlyMemory<byte> late = new ObjectEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true);
-        await member.Store.TransactAsync(Transaction.Always(Operation.Put(key, late), Operation.Put(Keys.Counter.Start, default)));
+        long snapshot = SnapshotHeader.Read((await member.Store.GetAsync(Keys.SnapshotHeaderKey.Start))!).Revision;
+        byte[] key = Keys.EntryKey(seenRevision: 3, id: 1);
+        ReadOnlyMemory<byte> late = new ObjectLogEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true);
+        await member.Store.TransactAsync(Transaction.Always(Operation.Put(key, late), Operation.Put(Keys.EntryCounterKey.Start, default)));
 
         await new SnapshotWriter(member.Store.Objects, Keys).TruncateAsync(snapshot);
 
@@ -105,12 +105,12 @@ public sealed class ObjectSnapshotTests
             {
                 // In its first moments a cluster has no records yet.
                 await bank.SnapshotAsync();
-                member.Store.History.Update(usedBytes: 100 << 20);
-                return member.Store.History.BytesMax == 256 << 20;
+                member.Store.HistoryMonitor.Update(usedBytes: 100 << 20);
+                return member.Store.HistoryMonitor.BytesMax == 256 << 20;
             },
             "the bound holds once the store is large");
-        Assert.Null(member.Store.History.Policy.CreateObjectsLimitRecord(usedBytes: 64 << 20));
-        Assert.Null(keeping.History.Policy.CreateObjectsLimitRecord(usedBytes: 0));
+        Assert.Null(member.Store.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 64 << 20));
+        Assert.Null(keeping.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 0));
     }
 
     [Fact]
@@ -127,8 +127,8 @@ public sealed class ObjectSnapshotTests
             async () =>
             {
                 await bank.SnapshotAsync();
-                member.Store.History.Update(usedBytes: 100 << 20);
-                return member.Store.History.BytesMax == 256 << 20;
+                member.Store.HistoryMonitor.Update(usedBytes: 100 << 20);
+                return member.Store.HistoryMonitor.BytesMax == 256 << 20;
             },
             "the bound holds");
     }
@@ -242,6 +242,7 @@ public sealed class ObjectSnapshotTests
     private static async Task SnapshotAndTruncateAsync(KeyValueStore store, ReplicatedObject<Bank> bank)
     {
         await bank.SnapshotAsync();
-        await new SnapshotWriter(store.Objects, Keys).TruncateAsync(SnapshotHeader.Read((await store.GetAsync(Keys.Header.Start))!).Revision);
+        await new SnapshotWriter(store.Objects, Keys).TruncateAsync(
+            SnapshotHeader.Read((await store.GetAsync(Keys.SnapshotHeaderKey.Start))!).Revision);
     }
 }

@@ -284,7 +284,7 @@ public sealed partial class ObjectUpgradeTests
         _world.Cluster.Run(10 * Second);
 
         Assert.Equal(WriteOutcome.Unknown, Assert.IsType<RaftKvException>(call.Exception?.InnerException).Outcome);
-        Assert.Equal(1, _world.Run(Store(1).CountAsync(new ObjectKeys("shop").Failures)));
+        Assert.Equal(1, _world.Run(Store(1).CountAsync(new ObjectKeyLayout("shop").Failures)));
         Assert.Equal(0, _world.Run(next.QueryAsync(bank => bank.Notes.Count)));
     }
 

@@ -81,7 +81,7 @@ public sealed class ReplicatedObjectTests
 
         Assert.Contains("add [JsonSerializable(typeof(Note))]", unknown.Message, StringComparison.Ordinal);
         Assert.Equal(RequestError.RequestTooLarge, large.Error);
-        Assert.Equal(0, await member.Store.CountAsync(new ObjectKeys("bank").Entries));
+        Assert.Equal(0, await member.Store.CountAsync(new ObjectKeyLayout("bank").Entries));
     }
 
     [Fact]
@@ -96,7 +96,7 @@ public sealed class ReplicatedObjectTests
 
         await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => bank.ExecuteAsync(largest).AsTask()));
         await bank.SnapshotAsync();
-        await new SnapshotWriter(store.Objects, new ObjectKeys(name)).TruncateAsync(store.Status.Revision);
+        await new SnapshotWriter(store.Objects, new ObjectKeyLayout(name)).TruncateAsync(store.Status.Revision);
 
         await Assert.ThrowsAsync<InvalidRequestException>(async () => await bank.ExecuteAsync(new Note(largest.Text + "x")));
         Assert.Equal(5, await store.OpenObject<Bank, BankJson>(name).QueryAsync(state => state.Notes.Count));
@@ -212,17 +212,17 @@ public sealed class ReplicatedObjectTests
         await bank.ExecuteAsync(new Note("b"));
 
         Assert.Equal("a b", await member.Store.OpenObject("bank", new NoteSerializer()).QueryAsync(state => string.Join(' ', state.Notes)));
-        ObjectKeys keys = new("bank");
-        Assert.Equal("raftkv/objects/bank/e00000000001a000008000000000ff", Encoding.UTF8.GetString(keys.Entry(26, 255)));
-        Assert.Equal("raftkv/objects/bank/s00000000001a00000002", Encoding.UTF8.GetString(keys.Chunk(26, 2)));
+        ObjectKeyLayout keys = new("bank");
+        Assert.Equal("raftkv/objects/bank/e00000000001a000008000000000ff", Encoding.UTF8.GetString(keys.EntryKey(26, 255)));
+        Assert.Equal("raftkv/objects/bank/s00000000001a00000002", Encoding.UTF8.GetString(keys.ChunkKey(26, 2)));
         Assert.Equal(
-            "0101F8B4366501026162", Convert.ToHexString(new ObjectEntry { Commands = ["ab"u8.ToArray()] }.Write("k"u8, isTransient: true).Span));
+            "0101F8B4366501026162", Convert.ToHexString(new ObjectLogEntry { Commands = ["ab"u8.ToArray()] }.Write("k"u8, isTransient: true).Span));
         Assert.Equal(
             "01006A71B8B6000500000000000000",
-            Convert.ToHexString(new ObjectEntry { Commands = [], PreviousCheckpoint = 5 }.Write("k"u8, isTransient: false).Span));
+            Convert.ToHexString(new ObjectLogEntry { Commands = [], PreviousCheckpoint = 5 }.Write("k"u8, isTransient: false).Span));
         Assert.Equal(
             "0100E556256005000000000000000300000000000000AC020107",
-            Convert.ToHexString(new SnapshotHeader { Revision = 5, Count = 3, Length = 300, Hash = new byte[] { 7 } }.Write("k"u8).Span));
+            Convert.ToHexString(new SnapshotHeader { Revision = 5, EntryCount = 3, Length = 300, Hash = new byte[] { 7 } }.Write("k"u8).Span));
     }
 
     internal static ReplicatedObject<Bank> Open(KeyValueStore store) => store.OpenObject<Bank, BankJson>("bank");

@@ -25,8 +25,8 @@ public sealed class SessionTests : IDisposable
     [InlineData(true)]
     public void A_repeated_write_returns_its_original_result_and_is_not_applied_again(bool restarts)
     {
-        SessionStamp put = new(7, 0, 1, IsNew: true);
-        SessionStamp swap = new(7, 70, 1, IsNew: false);
+        SessionStamp put = new(7, 0, 1, CreatesSession: true);
+        SessionStamp swap = new(7, 70, 1, CreatesSession: false);
         Transaction transaction = Transaction.When(Compare.Version("k").Equal(1)).Then(Operation.Get("k"), Operation.Put("k", "2"));
         StoreResult first = Apply(Operation.Put("k", "1"), put);
         StoreResult second = Apply(Operation.Nested(transaction), swap);
@@ -42,22 +42,22 @@ public sealed class SessionTests : IDisposable
     [Fact]
     public void An_abandoned_write_is_not_applied_after_the_next_write_in_its_slot()
     {
-        Apply(Operation.Put("k", "new"), new SessionStamp(7, 3, 2, IsNew: true));
+        Apply(Operation.Put("k", "new"), new SessionStamp(7, 3, 2, CreatesSession: true));
 
-        StoreResult late = Apply(Operation.Put("k", "old"), new SessionStamp(7, 3, 1, IsNew: true));
+        StoreResult late = Apply(Operation.Put("k", "old"), new SessionStamp(7, 3, 1, CreatesSession: true));
 
-        Assert.Equal((StoreStatus.GivenUp, 2), (late.Status, late.Revision));
+        Assert.Equal((StoreCommandStatus.GivenUp, 2), (late.Status, late.Revision));
     }
 
     [Fact]
     public void A_repeated_write_whose_response_was_too_large_to_cache_is_reported_as_applied()
     {
-        SessionStamp stamp = new(7, 0, 1, IsNew: true);
-        Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, IsNew: true));
+        SessionStamp stamp = new(7, 0, 1, CreatesSession: true);
+        Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, CreatesSession: true));
         Operation deletion = Operation.Delete(KeyRange.All, new DeleteOptions { ReturnPrevious = true });
 
-        Assert.Equal(StoreStatus.Applied, Apply(deletion, stamp).Status);
-        Assert.Equal(StoreStatus.AppliedUnanswered, Apply(deletion, stamp).Status);
+        Assert.Equal(StoreCommandStatus.Applied, Apply(deletion, stamp).Status);
+        Assert.Equal(StoreCommandStatus.AppliedUnanswered, Apply(deletion, stamp).Status);
     }
 
     [Theory]
@@ -66,8 +66,8 @@ public sealed class SessionTests : IDisposable
     [InlineData(MachineFormat.Fifth, 2, (int)WriteEffect.Unchanged)]
     public void From_format_five_a_session_records_whether_an_uncached_write_changed_a_key(int format, int version, int effect)
     {
-        SessionStamp stamp = new(7, 0, 1, IsNew: false);
-        Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, IsNew: true));
+        SessionStamp stamp = new(7, 0, 1, CreatesSession: false);
+        Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, CreatesSession: true));
         Operation swap = Operation.Nested(
             Transaction.When(Compare.Version("k").Equal(version)).Then(Operation.Get("k"), Operation.Put("k", "")).Else(Operation.Get("k")));
         Apply(swap, stamp, format);
@@ -75,18 +75,18 @@ public sealed class SessionTests : IDisposable
 
         StoreResult again = Apply(swap, stamp, MachineFormat.Newest);
 
-        Assert.Equal((StoreStatus.AppliedUnanswered, (WriteEffect)effect), (again.Status, again.Effect));
+        Assert.Equal((StoreCommandStatus.AppliedUnanswered, (WriteEffect)effect), (again.Status, again.Effect));
     }
 
     [Fact]
     public void The_least_recently_used_session_is_evicted_and_its_next_write_is_rejected()
     {
         for (int session = 1; session <= SessionTable.SessionsMax + 1; session++)
-            Apply(Operation.Put("k", "v"), new SessionStamp(session, 0, 1, IsNew: true));
+            Apply(Operation.Put("k", "v"), new SessionStamp(session, 0, 1, CreatesSession: true));
         Restart();
 
-        Assert.Equal(StoreStatus.SessionForgotten, Apply(Operation.Put("k", "v"), new SessionStamp(1, 0, 2, IsNew: false)).Status);
-        Assert.Equal(StoreStatus.Applied, Apply(Operation.Put("k", "v"), new SessionStamp(2, 0, 2, IsNew: false)).Status);
+        Assert.Equal(StoreCommandStatus.SessionForgotten, Apply(Operation.Put("k", "v"), new SessionStamp(1, 0, 2, CreatesSession: false)).Status);
+        Assert.Equal(StoreCommandStatus.Applied, Apply(Operation.Put("k", "v"), new SessionStamp(2, 0, 2, CreatesSession: false)).Status);
     }
 
     [Fact]
@@ -94,13 +94,14 @@ public sealed class SessionTests : IDisposable
     {
         const int Large = 7;
         for (int session = 1; session <= Large; session++)
-            Apply(Operation.Put("k", "v"), new SessionStamp(session, SessionStamp.SlotsMax - 1, 2, IsNew: true));
+            Apply(Operation.Put("k", "v"), new SessionStamp(session, SessionStamp.SlotsMax - 1, 2, CreatesSession: true));
         Restart();
 
         for (int session = 1; session <= Large; session++)
         {
-            StoreStatus expected = session > 2 ? StoreStatus.GivenUp : StoreStatus.SessionForgotten;
-            Assert.Equal(expected, Apply(Operation.Put("k", "v"), new SessionStamp(session, SessionStamp.SlotsMax - 1, 1, IsNew: false)).Status);
+            StoreCommandStatus expected = session > 2 ? StoreCommandStatus.GivenUp : StoreCommandStatus.SessionForgotten;
+            Assert.Equal(
+                expected, Apply(Operation.Put("k", "v"), new SessionStamp(session, SessionStamp.SlotsMax - 1, 1, CreatesSession: false)).Status);
         }
     }
 
@@ -110,14 +111,14 @@ public sealed class SessionTests : IDisposable
         const int ResponseBytes = 900;
         const int Writes = (int)(SessionTable.ResponseBytesMax / ResponseBytes) + 1;
         Operation read = Operation.Nested(Transaction.When().Then(Operation.Get("k"), Operation.Put("other", "v")));
-        Apply(Operation.Put("k", new string('x', ResponseBytes)), new SessionStamp(7, 0, 1, IsNew: true));
+        Apply(Operation.Put("k", new string('x', ResponseBytes)), new SessionStamp(7, 0, 1, CreatesSession: true));
         for (int slot = 1; slot <= Writes; slot++)
-            Apply(read, new SessionStamp(7, slot, 1, IsNew: false));
+            Apply(read, new SessionStamp(7, slot, 1, CreatesSession: false));
 
-        Assert.Equal(StoreStatus.Applied, Apply(read, new SessionStamp(7, 1, 1, IsNew: false)).Status);
-        Assert.Equal(StoreStatus.AppliedUnanswered, Apply(read, new SessionStamp(7, Writes, 1, IsNew: false)).Status);
-        StoreResult refused = Apply(Operation.Put("k", "v", new PutOptions { Lease = 9 }), new SessionStamp(7, Writes, 2, IsNew: false));
-        Assert.Equal(refused.Status, Apply(Operation.Put("k", "v"), new SessionStamp(7, Writes, 2, IsNew: false)).Status);
+        Assert.Equal(StoreCommandStatus.Applied, Apply(read, new SessionStamp(7, 1, 1, CreatesSession: false)).Status);
+        Assert.Equal(StoreCommandStatus.AppliedUnanswered, Apply(read, new SessionStamp(7, Writes, 1, CreatesSession: false)).Status);
+        StoreResult refused = Apply(Operation.Put("k", "v", new PutOptions { Lease = 9 }), new SessionStamp(7, Writes, 2, CreatesSession: false));
+        Assert.Equal(refused.Status, Apply(Operation.Put("k", "v"), new SessionStamp(7, Writes, 2, CreatesSession: false)).Status);
     }
 
     public void Dispose() => _machine.Dispose();

@@ -29,9 +29,9 @@ internal sealed class ModelStore
         switch (command)
         {
             case CompactCommand compact when compact.Revision <= Compacted:
-                return Refuse(StoreStatus.Compacted, compact.Revision);
+                return Refuse(StoreCommandStatus.Compacted, compact.Revision);
             case CompactCommand compact when compact.Revision > Revision:
-                return Refuse(StoreStatus.FutureRevision, compact.Revision);
+                return Refuse(StoreCommandStatus.FutureRevision, compact.Revision);
             case CompactCommand compact:
                 Compacted = compact.Revision;
                 return Done(null);
@@ -51,7 +51,7 @@ internal sealed class ModelStore
         Queue<bool> path = [];
         Evaluate(operation, path);
         if (BadRevision(operation, new Queue<bool>(path)) is { } bad)
-            return Refuse(bad < Compacted ? StoreStatus.Compacted : StoreStatus.FutureRevision, bad);
+            return Refuse(bad < Compacted ? StoreCommandStatus.Compacted : StoreCommandStatus.FutureRevision, bad);
         _working = new SortedDictionary<byte[], KeyValue>(_states[Revision], ByteOrder);
         OperationResult result = Execute(operation, path);
         if (_changed)
@@ -172,8 +172,8 @@ internal sealed class ModelStore
         holds ? transaction.Success : transaction.Failure;
 
     private StoreResult Done(OperationResult? result) =>
-        new() { Status = StoreStatus.Applied, Revision = Revision, CompactedRevision = Compacted, Operation = result };
+        new() { Status = StoreCommandStatus.Applied, Revision = Revision, CompactedRevision = Compacted, Operation = result };
 
-    private StoreResult Refuse(StoreStatus status, long requested) =>
+    private StoreResult Refuse(StoreCommandStatus status, long requested) =>
         new() { Status = status, Revision = Revision, CompactedRevision = Compacted, RequestedRevision = requested };
 }

@@ -108,7 +108,7 @@ internal sealed class SimulatedMember
     private Task DelayAsync(long micros)
     {
         TaskCompletionSource elapsed = new();
-        Cluster.Events.After(micros, elapsed.SetResult);
+        Cluster.Events.ScheduleAfter(micros, elapsed.SetResult);
         return elapsed.Task;
     }
 

@@ -25,7 +25,7 @@ public sealed class WatchCostTests
                 index.Add(Assert.Single(taken));
                 taken.Clear();
             }
-            return index.VisitedNodes;
+            return index.VisitedNodeCount;
         }
 
         Assert.InRange(Steps(20_000), 3000, Math.Min(2 * Steps(2000), 3000 * 50));

@@ -7,21 +7,22 @@ internal static class FlagTable
     public const string DefaultPeerUrls = "http://localhost:2380";
 
     /// <summary>The flags that have an effect.</summary>
-    public static IReadOnlyList<Flag> Effective { get; } =
-        [.. Member(), .. Clustering(), .. Security(), .. Monitoring(), .. Tracing(), .. RaftKvSpecific()];
+    public static IReadOnlyList<FlagDefinition> SupportedFlags { get; } =
+        [.. MemberFlags(), .. ClusteringFlags(), .. SecurityFlags(), .. MonitoringFlags(), .. TracingFlags(), .. RaftKvFlags()];
 
-    /// <summary>The flags for features that RaftKv lacks or manages automatically. <see cref="Flag.Help"/> gives the reason.</summary>
-    public static IReadOnlyList<Flag> WithoutEffect { get; } = [.. IgnoredStorageFlags(), .. IgnoredProtocolFlags()];
+    /// <summary>The flags for features that RaftKv lacks or manages automatically. <see cref="FlagDefinition.Help"/> gives the reason.</summary>
+    public static IReadOnlyList<FlagDefinition> IgnoredFlags { get; } = [.. IgnoredStorageFlags(), .. IgnoredProtocolFlags()];
 
     /// <summary>All flags, by each of their names.</summary>
-    public static IReadOnlyDictionary<string, Flag> All { get; } = Effective.Concat(WithoutEffect).Concat(Discovery())
-        .Append(new Flag("proxy", FlagKind.Text, "off"))
+    public static IReadOnlyDictionary<string, FlagDefinition> All { get; } = SupportedFlags.Concat(IgnoredFlags).Concat(DiscoveryFlags())
+        .Append(new FlagDefinition("proxy", FlagKind.Text, "off"))
         .SelectMany(flag => flag.Names.Select(name => (name, flag))).ToDictionary();
 
     /// <summary>The discovery flags, which are unsupported. Ignoring them would make each member bootstrap its own cluster.</summary>
-    public static IEnumerable<Flag> Discovery() => Flags(FlagKind.Text, "", "discovery", "discovery-srv", "discovery-token", "discovery-endpoints");
+    public static IEnumerable<FlagDefinition> DiscoveryFlags() =>
+        Flags(FlagKind.Text, "", "discovery", "discovery-srv", "discovery-token", "discovery-endpoints");
 
-    private static IEnumerable<Flag> Member() =>
+    private static IEnumerable<FlagDefinition> MemberFlags() =>
     [
         new("name", FlagKind.Text, "default", "this member's name"),
         new("data-dir", FlagKind.Text, "", "the data directory; default NAME.etcd"),
@@ -41,7 +42,7 @@ internal static class FlagTable
         new("config-file", FlagKind.Text, "", "a YAML or JSON file with these settings; flags and variables are then ignored"),
     ];
 
-    private static IEnumerable<Flag> Clustering() =>
+    private static IEnumerable<FlagDefinition> ClusteringFlags() =>
     [
         new("initial-advertise-peer-urls", FlagKind.Urls, DefaultPeerUrls, "where the other members reach this one"),
         new("advertise-client-urls", FlagKind.Urls, DefaultClientUrls, "where clients reach this member"),
@@ -56,7 +57,7 @@ internal static class FlagTable
     ];
 
     /// <summary>Flags that decide who may connect, and how.</summary>
-    public static IEnumerable<Flag> Security() =>
+    public static IEnumerable<FlagDefinition> SecurityFlags() =>
     [
         new("cert-file", FlagKind.Text, "", "the server's certificate for clients"),
         new("key-file", FlagKind.Text, "", "the private key of --cert-file"),
@@ -88,7 +89,7 @@ internal static class FlagTable
         new("bcrypt-cost", FlagKind.Number, "10", "the cost of hashing a password, 4 to 31"),
     ];
 
-    private static IEnumerable<Flag> Monitoring() =>
+    private static IEnumerable<FlagDefinition> MonitoringFlags() =>
     [
         new("listen-metrics-urls", FlagKind.Urls, "", "more addresses for /metrics and /health"),
         new("metrics", FlagKind.Choice, "basic", "basic, or extensive with the duration of calls", "basic", "extensive"),
@@ -98,32 +99,32 @@ internal static class FlagTable
         new("enable-log-rotation", FlagKind.Switch, "false", "start a new file when the one in --log-outputs is full"),
         new("log-rotation-config-json", FlagKind.Text, "{}", "maxsize (100 MiB), maxage (days), maxbackups, localtime and compress"),
         new("enable-grpc-gateway", FlagKind.Switch, "true", "serve the API as JSON too"),
-        .. Experimental(
+        .. WithExperimentalAlias(
             new("warning-apply-duration", FlagKind.Duration, "100ms", "a key-value request that takes longer is logged as slow"),
             new("warning-unary-request-duration", FlagKind.Duration, "300ms", "any slower request is logged with its client"),
             new("watch-progress-notify-interval", FlagKind.Duration, "0s", "how often idle watches get a progress notification")),
     ];
 
-    private static IEnumerable<Flag> Tracing() => Experimental(
+    private static IEnumerable<FlagDefinition> TracingFlags() => WithExperimentalAlias(
         new("enable-distributed-tracing", FlagKind.Switch, "false", "send traces of calls to an OpenTelemetry collector"),
         new("distributed-tracing-address", FlagKind.Text, "localhost:4317", "the collector's OTLP gRPC address"),
         new("distributed-tracing-service-name", FlagKind.Text, "etcd", "the service's name in traces"),
         new("distributed-tracing-instance-id", FlagKind.Text, "", "this member's name in traces"),
         new("distributed-tracing-sampling-rate", FlagKind.Number, "0", "calls per million to trace, besides those that clients trace"));
 
-    private static IEnumerable<Flag> RaftKvSpecific() =>
+    private static IEnumerable<FlagDefinition> RaftKvFlags() =>
     [
         new("enable-console", FlagKind.Switch, "false", "serve the web console at /console on the client port"),
         new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the etcd version to report to clients, such as 3.7.1"),
         new("activate-formats", FlagKind.Switch, "true", "use a new data format as soon as all members support it; false keeps a rollback possible"),
         new("backup-encryption-key-file", FlagKind.Text, "", "a file with the key that encrypts backups, and decrypts them for a restore"),
         new("previous-backup-encryption-key-file", FlagKind.Text, "", "a file with the old key, while you rotate it"),
-        .. OptionFlags<BackupOptions>.All,
-        .. OptionFlags<RestoreOptions>.All,
-        .. OptionFlags<KeyValueStoreOptions>.All,
+        .. OptionsFlagBinder<BackupOptions>.All,
+        .. OptionsFlagBinder<RestoreOptions>.All,
+        .. OptionsFlagBinder<KeyValueStoreOptions>.All,
     ];
 
-    private static IEnumerable<Flag> IgnoredStorageFlags()
+    private static IEnumerable<FlagDefinition> IgnoredStorageFlags()
     {
         const string LogReason = "checkpoints and log truncation are triggered by size";
         const string DatabaseReason = "the store has no memory map or batch settings";
@@ -132,22 +133,22 @@ internal static class FlagTable
         return
         [
             .. Flags(FlagKind.Number, LogReason, "snapshot-count", "max-snapshots", "max-wals", "wal-file-size"),
-            .. Experimental([.. Flags(FlagKind.Number, LogReason, "snapshot-catchup-entries")]),
+            .. WithExperimentalAlias([.. Flags(FlagKind.Number, LogReason, "snapshot-catchup-entries")]),
             .. Flags(FlagKind.Number, DatabaseReason, "backend-batch-limit"),
             .. Flags(FlagKind.Duration, DatabaseReason, "backend-batch-interval"),
             .. Flags(FlagKind.Text, DatabaseReason, "backend-bbolt-freelist-type"),
             .. Flags(FlagKind.Switch, DatabaseReason, "experimental-txn-mode-write-with-shared-buffer"),
-            .. Experimental([.. Flags(FlagKind.Switch, DatabaseReason, "memory-mlock")]),
-            .. Experimental([.. Flags(FlagKind.Number, SpaceReason, "compaction-batch-limit", "bootstrap-defrag-threshold-megabytes")]),
-            .. Experimental([.. Flags(FlagKind.Duration, SpaceReason, "compaction-sleep-interval")]),
+            .. WithExperimentalAlias([.. Flags(FlagKind.Switch, DatabaseReason, "memory-mlock")]),
+            .. WithExperimentalAlias([.. Flags(FlagKind.Number, SpaceReason, "compaction-batch-limit", "bootstrap-defrag-threshold-megabytes")]),
+            .. WithExperimentalAlias([.. Flags(FlagKind.Duration, SpaceReason, "compaction-sleep-interval")]),
             .. Flags(FlagKind.Switch, SpaceReason, "experimental-stop-grpc-service-on-defrag"),
             .. Flags(FlagKind.Switch, HashCheckReason, "experimental-initial-corrupt-check", "experimental-compact-hash-check-enabled"),
-            .. Experimental([.. Flags(FlagKind.Duration, HashCheckReason, "corrupt-check-time", "compact-hash-check-time")]),
+            .. WithExperimentalAlias([.. Flags(FlagKind.Duration, HashCheckReason, "corrupt-check-time", "compact-hash-check-time")]),
             .. Flags(FlagKind.Switch, "nothing is acknowledged before it is durable", "unsafe-no-fsync"),
         ];
     }
 
-    private static IEnumerable<Flag> IgnoredProtocolFlags()
+    private static IEnumerable<FlagDefinition> IgnoredProtocolFlags()
     {
         const string NoV2Reason = "there is no v2 API";
         const string NoDiscoveryReason = "discovery is not supported";
@@ -159,7 +160,7 @@ internal static class FlagTable
                 FlagKind.Switch, "a single member becomes the leader immediately, and others wait for a leader", "initial-election-tick-advance"),
             .. Flags(FlagKind.Duration, "clients may ping as often as they like", "grpc-keepalive-min-time"),
             .. Flags(FlagKind.Duration, "connections between members detect failures automatically", "raft-read-timeout", "raft-write-timeout"),
-            .. Experimental([.. Flags(FlagKind.Duration, "there are no downgrades", "downgrade-check-time")]),
+            .. WithExperimentalAlias([.. Flags(FlagKind.Duration, "there are no downgrades", "downgrade-check-time")]),
             .. Flags(FlagKind.Switch, "it configures the Go runtime", "enable-pprof"),
             .. Flags(FlagKind.Text, "there is one logger", "logger"),
             .. Flags(FlagKind.Text, "feature gates apply only to etcd", "feature-gates"),
@@ -180,7 +181,9 @@ internal static class FlagTable
         ];
     }
 
-    private static IEnumerable<Flag> Experimental(params Flag[] flags) => flags.Select(flag => flag with { WasExperimental = true });
+    private static IEnumerable<FlagDefinition> WithExperimentalAlias(params FlagDefinition[] flags) =>
+        flags.Select(flag => flag with { WasExperimental = true });
 
-    private static IEnumerable<Flag> Flags(FlagKind kind, string help, params string[] names) => names.Select(name => new Flag(name, kind, "", help));
+    private static IEnumerable<FlagDefinition> Flags(FlagKind kind, string help, params string[] names) =>
+        names.Select(name => new FlagDefinition(name, kind, "", help));
 }

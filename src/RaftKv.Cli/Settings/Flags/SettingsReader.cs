@@ -14,26 +14,26 @@ internal static class SettingsReader
         FlagValues values = new();
         string[] extraArgs = ReadCommandLine(args, values);
         if (extraArgs.Length > 0)
-            throw new SettingsException($"'{SecretText.Redact(extraArgs[0])}' is not a valid flag");
-        if ((values.Path("config-file") ?? Variable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } file)
+            throw new SettingsException($"'{SecretRedactor.Redact(extraArgs[0])}' is not a valid flag");
+        if ((values.GetTextOrNull("config-file") ?? ReadVariable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } file)
         {
             ReadEnvironment(environment, values);
             RecordMisprefixedVariables(environment, values);
-            MisspellingCheck.RequireNoneSkipped(values);
-            MisspellingCheck.RequireNoKeySkipped(values, environment);
+            MisspelledSettingDetector.ThrowIfMisspelled(values);
+            MisspelledSettingDetector.ThrowIfBackupKeyIgnored(values, environment);
             return values;
         }
-        FlagValues fileValues = ConfigFile.Read(file);
+        FlagValues fileValues = ConfigFileReader.Read(file);
         RecordMisprefixedVariables(environment, fileValues);
-        MisspellingCheck.RequireNoneSkipped(fileValues);
+        MisspelledSettingDetector.ThrowIfMisspelled(fileValues);
         foreach (string name in FlagTable.All.Keys.Where(name => name != "config-file"))
         {
             if (name == FlagTable.All[name].Name && values.IsSet(name))
                 fileValues.Ignored.Add(($"--{name}", "only the configuration file is used"));
-            if (Variable(environment, Flag.Variable(name)).Length > 0)
-                fileValues.Ignored.Add((Flag.Variable(name), "only the configuration file is used"));
+            if (ReadVariable(environment, FlagDefinition.ToVariableName(name)).Length > 0)
+                fileValues.Ignored.Add((FlagDefinition.ToVariableName(name), "only the configuration file is used"));
         }
-        MisspellingCheck.RequireNoKeySkipped(fileValues, environment);
+        MisspelledSettingDetector.ThrowIfBackupKeyIgnored(fileValues, environment);
         return fileValues;
     }
 
@@ -48,7 +48,7 @@ internal static class SettingsReader
             if (text.Length == 0)
                 return args[(index + 1)..];
             string[] parts = text.Split('=', 2);
-            if (!FlagTable.All.TryGetValue(parts[0], out Flag? flag))
+            if (!FlagTable.All.TryGetValue(parts[0], out FlagDefinition? flag))
                 throw new UsageException($"flag provided but not defined: -{parts[0]}");
             string? value = parts.Length > 1 ? parts[1] : flag.Kind is FlagKind.Switch or FlagKind.Ignored ? "true" : null;
             // Never take a known flag as the value. That would silently swallow the next flag after an empty shell variable.
@@ -59,8 +59,8 @@ internal static class SettingsReader
             if (values.Set(flag, value) is { } error)
             {
                 throw new UsageException(flag.Kind == FlagKind.Switch
-                    ? $"invalid boolean value \"{SecretText.Redact(value)}\" for -{parts[0]}: {error}"
-                    : $"invalid value \"{SecretText.Redact(value)}\" for flag -{parts[0]}: {error}");
+                    ? $"invalid boolean value \"{SecretRedactor.Redact(value)}\" for -{parts[0]}: {error}"
+                    : $"invalid value \"{SecretRedactor.Redact(value)}\" for flag -{parts[0]}: {error}");
             }
         }
         return [];
@@ -71,14 +71,14 @@ internal static class SettingsReader
 
     private static void ReadEnvironment(IDictionary environment, FlagValues values)
     {
-        Dictionary<string, Flag> flags = FlagTable.All.ToDictionary(pair => Flag.Variable(pair.Key), pair => pair.Value);
-        HashSet<Flag> onCommandLine = [.. flags.Values.Where(flag => values.IsSet(flag.Name))];
+        Dictionary<string, FlagDefinition> flags = FlagTable.All.ToDictionary(pair => FlagDefinition.ToVariableName(pair.Key), pair => pair.Value);
+        HashSet<FlagDefinition> onCommandLine = [.. flags.Values.Where(flag => values.IsSet(flag.Name))];
         foreach (string name in environment.Keys.OfType<string>().Where(name => name.StartsWith("ETCD_", StringComparison.Ordinal)).Order())
         {
-            string value = Variable(environment, name);
+            string value = ReadVariable(environment, name);
             if (value.Length == 0)
                 continue;
-            if (!flags.TryGetValue(name, out Flag? flag))
+            if (!flags.TryGetValue(name, out FlagDefinition? flag))
             {
                 values.Ignored.Add((name, "unrecognized environment variable"));
             }
@@ -90,7 +90,7 @@ internal static class SettingsReader
             }
             else if (values.Set(flag, value) is { } error)
             {
-                throw new SettingsException($"invalid value \"{SecretText.Redact(value)}\" for {name}: {error}");
+                throw new SettingsException($"invalid value \"{SecretRedactor.Redact(value)}\" for {name}: {error}");
             }
         }
     }
@@ -99,11 +99,11 @@ internal static class SettingsReader
     // here.
     private static void RecordMisprefixedVariables(IDictionary environment, FlagValues values)
     {
-        HashSet<string> variables = [.. FlagTable.All.Keys.Select(Flag.Variable)];
-        foreach (string name in environment.Keys.OfType<string>().Where(name => Variable(environment, name).Length > 0).Order())
+        HashSet<string> variables = [.. FlagTable.All.Keys.Select(FlagDefinition.ToVariableName)];
+        foreach (string name in environment.Keys.OfType<string>().Where(name => ReadVariable(environment, name).Length > 0).Order())
         {
             if (name.ToUpperInvariant().Split('_', StringSplitOptions.RemoveEmptyEntries) is ["RAFTKV", .. var words]
-                && variables.Contains(Flag.Variable(string.Join('-', words))))
+                && variables.Contains(FlagDefinition.ToVariableName(string.Join('-', words))))
             {
                 values.Ignored.Add((name, "the server's variables begin with ETCD_"));
             }
@@ -111,7 +111,7 @@ internal static class SettingsReader
     }
 
     // An empty variable counts as unset. Trim removes the carriage return of an environment file that was saved on Windows.
-    private static string Variable(IDictionary environment, string name) => Unquote((environment[name] as string ?? "").Trim());
+    private static string ReadVariable(IDictionary environment, string name) => Unquote((environment[name] as string ?? "").Trim());
 
     // Some tools, such as docker's --env-file, keep the quotes that a shell would remove.
     private static string Unquote(string value) =>

@@ -11,9 +11,9 @@ internal static class DnsPtrQuery
 {
     private const int HeaderBytes = 12;
     private const int LabelsMax = 128;
-    private const byte PointerType = 12;
-    private const byte Truncated = 0x02;
-    private const byte Compressed = 0xC0;
+    private const byte PtrRecordType = 12;
+    private const byte TruncatedFlag = 0x02;
+    private const byte CompressionPointerMask = 0xC0;
 
     /// <summary>Returns the names. The list is empty if the server has no record, does not respond in time, or sends a malformed response.</summary>
     public static IReadOnlyList<string> Resolve(IPEndPoint server, IPAddress address, TimeSpan timeout)
@@ -21,9 +21,9 @@ internal static class DnsPtrQuery
         byte[] query = BuildQuery(address);
         try
         {
-            byte[] response = OverUdp(server, query, (int)timeout.TotalMilliseconds);
-            if (response.Length >= HeaderBytes && (response[2] & Truncated) != 0)
-                response = OverTcp(server, query, (int)timeout.TotalMilliseconds);
+            byte[] response = QueryOverUdp(server, query, (int)timeout.TotalMilliseconds);
+            if (response.Length >= HeaderBytes && (response[2] & TruncatedFlag) != 0)
+                response = QueryOverTcp(server, query, (int)timeout.TotalMilliseconds);
             // The response repeats the id and the question.
             bool matchesQuery = response.AsSpan().StartsWith(query.AsSpan(0, 2))
                 && response.AsSpan(HeaderBytes).StartsWith(query.AsSpan(HeaderBytes));
@@ -44,10 +44,10 @@ internal static class DnsPtrQuery
             : Convert.ToHexStringLower(bytes).Reverse().Select(digit => $"{digit}").Append("ip6");
         IEnumerable<byte> name = labels.Append("arpa").Append("").SelectMany(label => Encoding.ASCII.GetBytes(label).Prepend((byte)label.Length));
         // Recursion desired, one question, class IN.
-        return [.. RandomNumberGenerator.GetBytes(2), 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, .. name, 0, PointerType, 0, 1];
+        return [.. RandomNumberGenerator.GetBytes(2), 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, .. name, 0, PtrRecordType, 0, 1];
     }
 
-    private static byte[] OverUdp(IPEndPoint server, byte[] query, int milliseconds)
+    private static byte[] QueryOverUdp(IPEndPoint server, byte[] query, int milliseconds)
     {
         using Socket socket = new(server.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = milliseconds };
         socket.Connect(server);
@@ -56,7 +56,7 @@ internal static class DnsPtrQuery
         return response[..socket.Receive(response)];
     }
 
-    private static byte[] OverTcp(IPEndPoint server, byte[] query, int milliseconds)
+    private static byte[] QueryOverTcp(IPEndPoint server, byte[] query, int milliseconds)
     {
         using Socket socket = new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = milliseconds };
         using (CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(milliseconds), TimeProvider.System))
@@ -77,7 +77,7 @@ internal static class DnsPtrQuery
         {
             // The owner's name, then type, class, time to live and the length of the data.
             offset = ReadName(response, offset).End;
-            if (ReadUInt16(response, offset) == PointerType)
+            if (ReadUInt16(response, offset) == PtrRecordType)
                 names.Add(ReadName(response, offset + 10).Name);
             offset += 10 + ReadUInt16(response, offset + 8);
         }
@@ -93,7 +93,7 @@ internal static class DnsPtrQuery
             byte length = response.AsSpan(offset, 1)[0];
             if (length == 0)
                 return (string.Join('.', labels), end ?? offset + 1);
-            if (length >= Compressed)
+            if (length >= CompressionPointerMask)
             {
                 end ??= offset + 2;
                 offset = ReadUInt16(response, offset) & 0x3FFF;

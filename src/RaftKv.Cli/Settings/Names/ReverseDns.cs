@@ -6,7 +6,7 @@ namespace RaftKv.Cli.Settings;
 /// <summary>Finds all names of an IP address, as etcd does. The platform's reverse lookup returns only the first.</summary>
 internal static class ReverseDns
 {
-    private const string Resolvers = "/etc/resolv.conf";
+    private const string ResolvConfPath = "/etc/resolv.conf";
     private const int DnsPort = 53;
 
     // The same limit as in the C library.
@@ -14,20 +14,21 @@ internal static class ReverseDns
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
 
-    private static string Hosts => OperatingSystem.IsWindows() ? Path.Combine(Environment.SystemDirectory, @"drivers\etc\hosts") : "/etc/hosts";
+    private static string HostsFilePath =>
+        OperatingSystem.IsWindows() ? Path.Combine(Environment.SystemDirectory, @"drivers\etc\hosts") : "/etc/hosts";
 
     /// <summary>Returns the names without a trailing dot. The enumeration is lazy, so later sources are queried only if needed.</summary>
     public static IEnumerable<string> GetNames(IPAddress address)
     {
-        string[] listed = [.. Entries(Hosts).Where(entry => address.Equals(Parse(entry[0]))).SelectMany(entry => entry[1..])];
-        foreach (string name in listed)
+        string[] hostsFileNames = [.. ReadEntries(HostsFilePath).Where(entry => address.Equals(Parse(entry[0]))).SelectMany(entry => entry[1..])];
+        foreach (string name in hostsFileNames)
             yield return name.TrimEnd('.');
         // As in Go's resolver, an entry in the hosts file overrides DNS.
-        if (listed.Length > 0)
+        if (hostsFileNames.Length > 0)
             yield break;
         if (FromPlatform(address) is { } first)
             yield return first.TrimEnd('.');
-        IEnumerable<IPAddress> servers = Entries(Resolvers).Where(entry => entry[0] == "nameserver").Select(entry => Parse(entry[1]))
+        IEnumerable<IPAddress> servers = ReadEntries(ResolvConfPath).Where(entry => entry[0] == "nameserver").Select(entry => Parse(entry[1]))
             .OfType<IPAddress>().Take(ServersMax);
         IEnumerable<IReadOnlyList<string>> responses = servers.Select(server => DnsPtrQuery.Resolve(new(server, DnsPort), address, Timeout));
         foreach (string name in responses.FirstOrDefault(names => names.Count > 0) ?? [])
@@ -49,6 +50,6 @@ internal static class ReverseDns
 
     private static IPAddress? Parse(string text) => IPAddress.TryParse(text, out IPAddress? address) ? address : null;
 
-    private static IEnumerable<string[]> Entries(string file) => (File.Exists(file) ? File.ReadAllLines(file) : [])
+    private static IEnumerable<string[]> ReadEntries(string file) => (File.Exists(file) ? File.ReadAllLines(file) : [])
         .Select(line => line.Split('#')[0].Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)).Where(entry => entry.Length > 1);
 }

@@ -31,13 +31,13 @@ internal static class SelfSignedCertificate
         request.CertificateExtensions.Add(names.Build());
         DateTimeOffset now = TimeProvider.System.GetUtcNow();
         using X509Certificate2 certificate = request.CreateSelfSigned(now.AddHours(-1), now.AddYears((int)years));
-        PrivateFiles.CreateDirectory(folder);
+        OwnerOnlyFiles.CreateDirectory(folder);
         // Write the certificate last, so that a crash never leaves a certificate next to the wrong key.
-        BusyFiles.Delete(files.Certificate);
+        RetryingFileOperations.Delete(files.Certificate);
         Write(files.Key, key.ExportECPrivateKeyPem());
         Write(files.Certificate, certificate.ExportCertificatePem());
         return files;
     }
 
-    private static void Write(string path, string text) => PrivateFiles.Write(path, Encoding.ASCII.GetBytes(text + '\n'));
+    private static void Write(string path, string text) => OwnerOnlyFiles.Write(path, Encoding.ASCII.GetBytes(text + '\n'));
 }

@@ -14,13 +14,13 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
     /// <exception cref="SettingsException">A version or cipher suite is unknown, or the flags contradict each other.</exception>
     public static TlsAlgorithms Read(FlagValues values)
     {
-        (string minText, string maxText) = (values.Text("tls-min-version"), values.Text("tls-max-version"));
-        (SslProtocols min, SslProtocols max) = (Version(minText) ?? SslProtocols.Tls12, Version(maxText) ?? SslProtocols.Tls13);
+        (string minText, string maxText) = (values.GetText("tls-min-version"), values.GetText("tls-max-version"));
+        (SslProtocols min, SslProtocols max) = (ParseVersion(minText) ?? SslProtocols.Tls12, ParseVersion(maxText) ?? SslProtocols.Tls13);
         if (min > max)
             throw new SettingsException($"min version ({minText}) is greater than max version ({maxText})");
         // On a platform without TLS 1.3, requesting it fails every connection. SslProtocols.None lets the system choose.
         SslProtocols protocols = min == max || OperatingSystem.IsLinux() ? min | max : SslProtocols.None;
-        TlsCipherSuite[] suites = [.. values.List("cipher-suites").Select(Suite)];
+        TlsCipherSuite[] suites = [.. values.GetList("cipher-suites").Select(ParseCipherSuite)];
         if (suites.Length == 0)
             return new TlsAlgorithms(protocols, null);
         if (min == SslProtocols.Tls13)
@@ -30,10 +30,10 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
         return new TlsAlgorithms(protocols, new CipherSuitesPolicy(suites.Union(Tls13Suites)));
     }
 
-    public TlsPolicy CreatePolicy(CertificateRules rules) =>
-        new() { Protocols = Protocols, CipherSuites = Suites, Refuses = rules.GetRejectionReason, FindRevoked = rules.FindRevoked };
+    public TlsPolicy CreatePolicy(EtcdCertificateValidator validator) =>
+        new() { Protocols = Protocols, CipherSuites = Suites, Refuses = validator.GetRejectionReason, FindRevoked = validator.FindRevoked };
 
-    private static SslProtocols? Version(string text) => text switch
+    private static SslProtocols? ParseVersion(string text) => text switch
     {
         "" => null,
         "TLS1.2" => SslProtocols.Tls12,
@@ -42,7 +42,7 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
     };
 
     // Go has aliases without the hash suffix for the two POLY1305 suites.
-    private static TlsCipherSuite Suite(string name) =>
+    private static TlsCipherSuite ParseCipherSuite(string name) =>
         name.StartsWith("TLS_", StringComparison.Ordinal)
         && Enum.TryParse(name.EndsWith("_POLY1305", StringComparison.Ordinal) ? $"{name}_SHA256" : name, out TlsCipherSuite suite)
             ? suite

@@ -8,8 +8,8 @@ namespace RaftKv.Cli.Settings;
 /// <summary>Translates the TLS flags for client and peer connections.</summary>
 internal sealed class TlsSettings
 {
-    private const string Client = "";
-    private const string Peer = "peer-";
+    private const string ClientFlagPrefix = "";
+    private const string PeerFlagPrefix = "peer-";
 
     private static readonly string[] ClientRestrictions =
         ["client-cert-auth", "client-crl-file", "client-cert-allowed-hostname", "client-cert-allowed-cn"];
@@ -25,36 +25,37 @@ internal sealed class TlsSettings
     public TlsSettings(FlagValues values, string dataDirectory)
     {
         (_values, _dataDirectory, _algorithms) = (values, dataDirectory, TlsAlgorithms.Read(values));
-        Check(Client, ClientRestrictions);
-        Check(Peer, PeerRestrictions);
-        if (Files(Peer) is not null && values.Path("peer-trusted-ca-file") is null)
+        Check(ClientFlagPrefix, ClientRestrictions);
+        Check(PeerFlagPrefix, PeerRestrictions);
+        if (CertificateFiles(PeerFlagPrefix) is not null && values.GetTextOrNull("peer-trusted-ca-file") is null)
             throw new SettingsException("--peer-trusted-ca-file is missing: members need it to verify each other's certificates");
-        if (values.Path("peer-client-cert-file") is null != values.Path("peer-client-key-file") is null)
+        if (values.GetTextOrNull("peer-client-cert-file") is null != values.GetTextOrNull("peer-client-key-file") is null)
             throw new SettingsException("--peer-client-cert-file and --peer-client-key-file must both be present or both absent");
     }
 
     /// <summary>Restrictions that do not apply to a listener, because its URL has no TLS.</summary>
-    public IEnumerable<(string Name, string Reason)> Unenforced =>
-        [.. UnenforcedAt("listen-client-urls", [.. ClientRestrictions, "trusted-ca-file"]), .. UnenforcedAt("listen-peer-urls", PeerRestrictions)];
+    public IEnumerable<(string Name, string Reason)> UnenforcedRestrictions =>
+        [.. FindUnenforcedRestrictions("listen-client-urls", [.. ClientRestrictions, "trusted-ca-file"]),
+            .. FindUnenforcedRestrictions("listen-peer-urls", PeerRestrictions)];
 
     /// <summary>The certificates for clients; null when they are served without TLS.</summary>
     public EtcdTls? ForClients()
     {
-        if (SecureUrls(Client).Length == 0)
+        if (SecureUrls(ClientFlagPrefix).Length == 0)
             return null;
-        (string certificate, string key) = Files(Client) ?? SelfSigned(Client, "client");
-        CertificateRules rules = new(_values.Path("client-crl-file"))
+        (string certificate, string key) = CertificateFiles(ClientFlagPrefix) ?? SelfSigned(ClientFlagPrefix, "client");
+        EtcdCertificateValidator validator = new(_values.GetTextOrNull("client-crl-file"))
         {
-            Hosts = _values.List("client-cert-allowed-hostname"),
-            CommonNames = _values.List("client-cert-allowed-cn"),
+            AllowedHosts = _values.GetList("client-cert-allowed-hostname"),
+            AllowedCommonNames = _values.GetList("client-cert-allowed-cn"),
         };
         // As in etcd, a trusted CA file alone makes client certificates mandatory.
         return new EtcdTls
         {
             CertificateFile = certificate,
             KeyFile = key,
-            TrustedRootsFile = Roots(Client),
-            Policy = _algorithms.CreatePolicy(rules),
+            TrustedRootsFile = TrustedCaFile(ClientFlagPrefix),
+            Policy = _algorithms.CreatePolicy(validator),
         };
     }
 
@@ -62,66 +63,70 @@ internal sealed class TlsSettings
     /// The certificates for peer connections, or null if there are none. A member that listens without TLS still uses them to dial members with TLS.
     /// </summary>
     /// <exception cref="RaftKvException">The files cannot be used.</exception>
-    public ICertificateSource? ForPeers(PeerUrls urls, ILogger logger)
+    public ICertificateSource? ForPeers(PeerUrlResolver urls, ILogger logger)
     {
         // Check that the files exist, because configuration templates often name them even when TLS is off.
-        bool canDial = Files(Peer) is var (certificate, key)
-            ? File.Exists(certificate) && File.Exists(key) && File.Exists(Roots(Peer))
-            : _values.Switch("peer-auto-tls");
-        if (SecureUrls(Peer).Length == 0 && !canDial)
+        bool canDial = CertificateFiles(PeerFlagPrefix) is var (certificate, key)
+            ? File.Exists(certificate) && File.Exists(key) && File.Exists(TrustedCaFile(PeerFlagPrefix))
+            : _values.GetBool("peer-auto-tls");
+        if (SecureUrls(PeerFlagPrefix).Length == 0 && !canDial)
             return null;
-        string? roots = Roots(Peer);
+        string? roots = TrustedCaFile(PeerFlagPrefix);
         PemCertificateSource Source((string Certificate, string Key) pair) =>
             new(pair.Certificate, pair.Key, roots ?? pair.Certificate, null, logger) { AcceptsUnnamed = true };
 
-        CertificateRules rules = new(_values.Path("peer-crl-file"))
+        EtcdCertificateValidator validator = new(_values.GetTextOrNull("peer-crl-file"))
         {
-            Hosts = _values.List("peer-cert-allowed-hostname"),
-            CommonNames = _values.List("peer-cert-allowed-cn"),
-            ChecksDialed = roots is not null,
-            ChecksCallers = roots is not null
-                && !_values.Switch("experimental-peer-skip-client-san-verification") && !_values.Switch("peer-skip-client-san-verification"),
+            AllowedHosts = _values.GetList("peer-cert-allowed-hostname"),
+            AllowedCommonNames = _values.GetList("peer-cert-allowed-cn"),
+            VerifiesServerHost = roots is not null,
+            VerifiesClientHost = roots is not null
+                && !_values.GetBool("experimental-peer-skip-client-san-verification") && !_values.GetBool("peer-skip-client-san-verification"),
         };
-        PemCertificateSource listening = Source(Files(Peer) ?? SelfSigned(Peer, "peer"));
-        PemCertificateSource dialing = Files("peer-client-") is { } files ? Source(files) : listening;
-        return new PeerCertificates(listening, dialing, _algorithms.CreatePolicy(rules), TrustsAnybody: roots is null, urls);
+        PemCertificateSource listening = Source(CertificateFiles(PeerFlagPrefix) ?? SelfSigned(PeerFlagPrefix, "peer"));
+        PemCertificateSource dialing = CertificateFiles("peer-client-") is { } files ? Source(files) : listening;
+        return new PeerCertificateSource(listening, dialing, _algorithms.CreatePolicy(validator), TrustsAnybody: roots is null, urls);
     }
 
-    private void Check(string side, params string[] flagsNeedingCa)
+    private void Check(string flagPrefix, params string[] flagsNeedingCa)
     {
-        if (SecureUrls(side) is not [var first, ..])
+        if (SecureUrls(flagPrefix) is not [var first, ..])
             return;
-        if (Files(side) is null && !_values.Switch($"{side}auto-tls"))
+        if (CertificateFiles(flagPrefix) is null && !_values.GetBool($"{flagPrefix}auto-tls"))
             throw new SettingsException($"cannot listen on TLS for {new Uri(first).Authority}: KeyFile and CertFile are not presented");
         // Fail if there is no CA. Otherwise the server would admit every client although it was configured to verify them.
-        if (Roots(side) is null && flagsNeedingCa.FirstOrDefault(IsEnabled) is { } flag)
-            throw new SettingsException($"--{flag} needs --{side}trusted-ca-file, with the CA certificates to verify against");
+        if (TrustedCaFile(flagPrefix) is null && flagsNeedingCa.FirstOrDefault(IsEnabled) is { } flag)
+            throw new SettingsException($"--{flag} needs --{flagPrefix}trusted-ca-file, with the CA certificates to verify against");
     }
 
-    private IEnumerable<(string, string)> UnenforcedAt(string listeners, string[] restrictions) =>
-        from url in _values.Urls(listeners).Where(url => !UrlList.IsSecure(url))
+    private IEnumerable<(string, string)> FindUnenforcedRestrictions(string listeners, string[] restrictions) =>
+        from url in _values.GetUrls(listeners).Where(url => !EtcdUrlParser.IsSecure(url))
         from flag in restrictions.Where(IsEnabled)
         select ($"--{flag}", $"{url} has no TLS, so no certificate is checked there");
 
-    private bool IsEnabled(string flag) => FlagTable.All[flag].Kind == FlagKind.Switch ? _values.Switch(flag) : _values.Text(flag).Length > 0;
+    private bool IsEnabled(string flag) => FlagTable.All[flag].Kind == FlagKind.Switch ? _values.GetBool(flag) : _values.GetText(flag).Length > 0;
 
-    private string[] SecureUrls(string side)
+    private string[] SecureUrls(string flagPrefix)
     {
-        string[] flags = side == Peer ? ["listen-peer-urls"] : ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"];
-        return [.. flags.SelectMany(_values.Urls).Where(UrlList.IsSecure)];
+        string[] flags = flagPrefix == PeerFlagPrefix
+            ? ["listen-peer-urls"]
+            : ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"];
+        return [.. flags.SelectMany(_values.GetUrls).Where(EtcdUrlParser.IsSecure)];
     }
 
-    private string? Roots(string side) => _values.Path($"{side}trusted-ca-file");
+    private string? TrustedCaFile(string flagPrefix) => _values.GetTextOrNull($"{flagPrefix}trusted-ca-file");
 
-    private (string Certificate, string Key)? Files(string prefix) =>
-        _values.Path($"{prefix}cert-file") is { } certificate && _values.Path($"{prefix}key-file") is { } key ? (certificate, key) : null;
+    private (string Certificate, string Key)? CertificateFiles(string prefix) =>
+        _values.GetTextOrNull($"{prefix}cert-file") is { } certificate && _values.GetTextOrNull($"{prefix}key-file") is { } key
+            ? (certificate, key)
+            : null;
 
-    private (string Certificate, string Key) SelfSigned(string side, string folder) => SelfSignedCertificate.GetOrCreate(
-        Path.Combine(_dataDirectory, "fixtures", folder), side == Peer ? _values.Urls("listen-peer-urls") : SecureUrls(side),
-        _values.Number("self-signed-cert-validity"));
+    private (string Certificate, string Key) SelfSigned(string flagPrefix, string folder) => SelfSignedCertificate.GetOrCreate(
+        Path.Combine(_dataDirectory, "fixtures", folder), flagPrefix == PeerFlagPrefix ? _values.GetUrls("listen-peer-urls") : SecureUrls(flagPrefix),
+        _values.GetNumber("self-signed-cert-validity"));
 
-    private sealed record PeerCertificates(
-        PemCertificateSource Listening, PemCertificateSource Dialing, TlsPolicy Policy, bool TrustsAnybody, PeerUrls Urls) : ICertificateSource
+    private sealed record PeerCertificateSource(
+        PemCertificateSource Listening, PemCertificateSource Dialing, TlsPolicy Policy, bool TrustsAnybody, PeerUrlResolver Urls) : ICertificateSource
     {
         public TransportCertificates Current() => Listening.Current();
 

@@ -9,31 +9,31 @@ namespace RaftKv.Node.Driver;
 internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit)
 {
     /// <summary>The election timeouts that a change of the leader may take without interrupting the members' records of stability.</summary>
-    public const int FailoverTimeouts = 5;
+    public const int FailoverElectionTimeouts = 5;
 
     // Election timeouts for which a member must stay fit to vote before it counts as stable (proven). That is three minutes by default, which is
     // longer than a pod with a failing liveness probe runs.
-    private const int ProvenTimeouts = 180;
+    private const int StableAfterElectionTimeouts = 180;
 
     private readonly Dictionary<NodeId, MemberReport> _reports = [];
     private readonly Dictionary<NodeId, long> _eligibleSince = [];
     private readonly Dictionary<NodeId, long> _stoppingSince = [];
     private readonly Dictionary<NodeId, long> _behindSince = [];
-    private readonly HashSet<NodeId> _released = [];
+    private readonly HashSet<NodeId> _allowedToExit = [];
     private readonly HashSet<NodeId> _crashed = [];
 
     // For how many ticks each member was stable before this term. Otherwise every change of the leader would make all members unproven.
-    private readonly Dictionary<NodeId, long> _inheritedTicks = [];
+    private readonly Dictionary<NodeId, long> _stableTicksBeforeTerm = [];
 
     // The zones in which a long-running voter has recently shut down, each with its number of voters before that.
     private readonly Dictionary<string, (int Voters, long Tick)> _vacatedZones = [];
     private long? _firstTick;
 
-    // The commit index of one to two election timeouts ago. A member below it counts as behind. _next holds its replacement.
+    // The commit index of one to two election timeouts ago. A member below it counts as behind. _nextRequiredIndex holds its replacement.
     private LogIndex _requiredIndex = commit;
-    private (long Tick, LogIndex Commit) _nextRequired = (0, commit);
+    private (long Tick, LogIndex Commit) _nextRequiredIndex = (0, commit);
 
-    private long ProvenTicks => (long)ProvenTimeouts * options.ElectionTicks;
+    private long StableAfterTicks => (long)StableAfterElectionTimeouts * options.ElectionTicks;
 
     /// <summary>Returns a member's latest report, or null.</summary>
     public MemberReport? ReportOf(NodeId member) => _reports.GetValueOrDefault(member);
@@ -49,20 +49,20 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             if (!known.IsShuttingDown)
                 _crashed.Add(member);
         }
-        if (Phase(report) >= Phase(ReportOf(member)))
+        if (ShutdownPhase(report) >= ShutdownPhase(ReportOf(member)))
             _reports[member] = report;
     }
 
     /// <summary>Records that a stopping member was allowed to exit.</summary>
-    public void MarkReleased(NodeId member) => _released.Add(member);
+    public void MarkAllowedToExit(NodeId member) => _allowedToExit.Add(member);
 
     /// <summary>Returns a view of all members, ordered by ID. The leader is included through its own report.</summary>
     public MemberHealth[] AssessMembers(RaftStatus status, long nowTick)
     {
         Configuration configuration = status.Configuration;
         _firstTick ??= nowTick;
-        if (nowTick - _nextRequired.Tick >= options.ElectionTicks)
-            (_requiredIndex, _nextRequired) = (_nextRequired.Commit, (nowTick, status.Commit));
+        if (nowTick - _nextRequiredIndex.Tick >= options.ElectionTicks)
+            (_requiredIndex, _nextRequiredIndex) = (_nextRequiredIndex.Commit, (nowTick, status.Commit));
         foreach (NodeId removed in _reports.Keys.Union(_behindSince.Keys).Except(configuration.Members()).ToArray())
         {
             Forget(removed);
@@ -82,40 +82,40 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     {
         foreach (MemberHealth member in members)
         {
-            if (member is { HasVote: true, IsStopping: true, Zone: { } zone } && member.UptimeTicks >= ProvenTicks)
+            if (member is { HasVote: true, IsStopping: true, Zone: { } zone } && member.UptimeTicks >= StableAfterTicks)
                 _vacatedZones.TryAdd(zone, (members.Count(other => other.HasVote && other.Zone == zone), nowTick));
         }
         foreach ((string zone, (int voters, long tick)) in _vacatedZones)
         {
             int remaining = members.Count(member => member is { HasVote: true, IsStopping: false } && member.Zone == zone);
-            if (remaining >= voters || nowTick - tick > ProvenTicks)
+            if (remaining >= voters || nowTick - tick > StableAfterTicks)
                 _vacatedZones.Remove(zone);
         }
     }
 
     // A member's own report counts only if the member is steady from the beginning of the term, and only for as long as it stays steady.
-    private long StableTicks(NodeId member, long? steadyTicks, long uptimeTicks, long nowTick)
+    private long UpdateStableTicks(NodeId member, long? eligibleTicks, long uptimeTicks, long nowTick)
     {
-        if (steadyTicks is null)
-            _inheritedTicks.Remove(member);
-        else if (steadyTicks == 0 && nowTick - _firstTick <= FailoverTimeouts * options.ElectionTicks)
-            _inheritedTicks[member] = uptimeTicks;
-        return (steadyTicks ?? 0) + _inheritedTicks.GetValueOrDefault(member);
+        if (eligibleTicks is null)
+            _stableTicksBeforeTerm.Remove(member);
+        else if (eligibleTicks == 0 && nowTick - _firstTick <= FailoverElectionTimeouts * options.ElectionTicks)
+            _stableTicksBeforeTerm[member] = uptimeTicks;
+        return (eligibleTicks ?? 0) + _stableTicksBeforeTerm.GetValueOrDefault(member);
     }
 
     private MemberHealth AssessMember(PeerStatus peer, Configuration configuration, long nowTick)
     {
         MemberReport? report = ReportOf(peer.Peer);
         bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _requiredIndex);
-        bool isSteady = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
+        bool isEligible = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
             && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0
             && peer.Formats?.Covers(configuration.Format) == true;
-        long? steadyTicks = TrackDuration(_eligibleSince, peer.Peer, isSteady, nowTick);
-        long uptimeTicks = (long)(report?.UptimeTimeouts ?? 0) * options.ElectionTicks;
-        long stableTicks = StableTicks(peer.Peer, steadyTicks, uptimeTicks, nowTick);
-        if (stableTicks >= ProvenTicks)
+        long? eligibleTicks = TrackDuration(_eligibleSince, peer.Peer, isEligible, nowTick);
+        long uptimeTicks = (long)(report?.UptimeInElectionTimeouts ?? 0) * options.ElectionTicks;
+        long stableTicks = UpdateStableTicks(peer.Peer, eligibleTicks, uptimeTicks, nowTick);
+        if (stableTicks >= StableAfterTicks)
             _crashed.Remove(peer.Peer);
-        return new MemberHealth(peer.Peer, MemberKinds.Of(peer.Peer, configuration))
+        return new MemberHealth(peer.Peer, MemberKindResolver.Of(peer.Peer, configuration))
         {
             IsLeader = peer.Peer == options.Self,
             UnreachableTicks = peer.SilentTicks,
@@ -125,10 +125,10 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             IsStopping = report is { IsShuttingDown: true },
             IsDraining = report is { IsDraining: true },
             StoppingTicks = TrackDuration(_stoppingSince, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
-            IsReleased = _released.Contains(peer.Peer),
+            MayExit = _allowedToExit.Contains(peer.Peer),
             // Only a member that is responding right now may be promoted.
-            EligibleTicks = peer.SilentTicks <= 2 * options.HeartbeatTicks ? steadyTicks : null,
-            IsStable = stableTicks >= ProvenTicks,
+            EligibleTicks = peer.SilentTicks <= 2 * options.HeartbeatTicks ? eligibleTicks : null,
+            IsStable = stableTicks >= StableAfterTicks,
             StableTicks = stableTicks,
             UptimeTicks = Math.Max(uptimeTicks, stableTicks),
             HasCrashed = _crashed.Contains(peer.Peer),
@@ -150,14 +150,14 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         return nowTick - since[member];
     }
 
-    private static int Phase(MemberReport? report) => report is { IsDraining: true } ? 1 : report is { IsStopping: true } ? 2 : 0;
+    private static int ShutdownPhase(MemberReport? report) => report is { IsDraining: true } ? 1 : report is { IsStopping: true } ? 2 : 0;
 
     private void Forget(NodeId member)
     {
         _reports.Remove(member);
         _eligibleSince.Remove(member);
-        _inheritedTicks.Remove(member);
+        _stableTicksBeforeTerm.Remove(member);
         _stoppingSince.Remove(member);
-        _released.Remove(member);
+        _allowedToExit.Remove(member);
     }
 }

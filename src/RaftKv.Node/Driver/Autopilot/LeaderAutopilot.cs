@@ -7,16 +7,17 @@ namespace RaftKv.Node.Driver;
 /// <summary>
 /// The leader's side of the autopilot, for one term. Assesses the members, reports the cluster's health to them, and executes the policy's decisions.
 /// </summary>
-internal sealed class LeaderAutopilot(DriverContext context, LeaderHandOver handOver)
+internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferManager leadershipTransfer)
 {
     // Election timeouts after which an unchanged report is resent, because it may have been lost.
-    private const int RepeatTimeouts = 5;
+    private const int ResendAfterElectionTimeouts = 5;
 
     private readonly NodeDriverOptions _options = context.Options;
     private readonly FailureDetector _detector = new(context.Options, context.Core.Commit);
-    private readonly Dictionary<NodeId, (LeaderReport Report, long Tick)> _sent = [];
+    private readonly Dictionary<NodeId, (LeaderReport Report, long Tick)> _sentReports = [];
     private readonly MembershipRules? _rules = context.Options.Voters == 0 ? null : new MembershipRules(
-        context.Options.Voters, SteadyTicks: context.Options.ElectionTicks, context.Options.ReplaceVoterTicks, context.Options.RemoveMemberTicks);
+        context.Options.Voters, PromoteAfterTicks: context.Options.ElectionTicks, context.Options.ReplaceVoterTicks,
+        context.Options.RemoveMemberTicks);
 
     private ClusterHealth? _health;
     private long _nextAssessmentTick;
@@ -30,7 +31,7 @@ internal sealed class LeaderAutopilot(DriverContext context, LeaderHandOver hand
     public void RecordReport(NodeId member, MemberReport report)
     {
         _detector.RecordReport(member, report);
-        _sent.Remove(member);
+        _sentReports.Remove(member);
         if (report.IsShuttingDown)
             context.Core.Wake();
     }
@@ -46,18 +47,19 @@ internal sealed class LeaderAutopilot(DriverContext context, LeaderHandOver hand
         RaftStatus status = context.Core.Status;
         MemberHealth[] members = _detector.AssessMembers(status, context.State.Tick);
         bool isConfigStable = status.Commit >= status.ConfigurationIndex && !status.Configuration.IsJoint;
-        Assess(members, status);
-        Report(members, status.Configuration, isConfigStable);
-        if (_rules is not null && isConfigStable && handOver.Target == NodeId.None && MembershipPolicy.Decide(members, _rules) is { } decision)
+        UpdateHealth(members, status);
+        SendReports(members, status.Configuration, isConfigStable);
+        if (_rules is not null && isConfigStable && leadershipTransfer.Target == NodeId.None
+            && MembershipPolicy.Decide(members, _rules) is { } decision)
             Execute(decision, status.Configuration);
     }
 
-    private void Assess(MemberHealth[] members, RaftStatus status)
+    private void UpdateHealth(MemberHealth[] members, RaftStatus status)
     {
         // A new leader reports no health until each peer has responded or timed out.
         if (_health is null && status.Peers.Any(peer => !peer.HasAnswered && peer.SilentTicks < _options.ElectionTicks))
             return;
-        ClusterHealth health = HealthAssessment.Of(members, status.Configuration, _options.Voters);
+        ClusterHealth health = ClusterHealthEvaluator.Evaluate(members, status.Configuration, _options.Voters);
         if ((_health?.FailuresTolerated, _health?.Voters, _health?.Activity) == (health.FailuresTolerated, health.Voters, health.Activity))
             return;
         if (health.IsDegraded || _health is { IsDegraded: true })
@@ -65,46 +67,47 @@ internal sealed class LeaderAutopilot(DriverContext context, LeaderHandOver hand
         _health = health;
     }
 
-    private void Report(MemberHealth[] members, Configuration configuration, bool isConfigStable)
+    private void SendReports(MemberHealth[] members, Configuration configuration, bool isConfigStable)
     {
-        foreach (NodeId removed in _sent.Keys.Where(member => !configuration.IsMember(member)).ToArray())
-            _sent.Remove(removed);
-        bool hasVacancy = _rules is not null && (configuration.IsJoint || MembershipPolicy.HasVacancy(members, _rules));
-        bool hasNoSuccessor = _rules is not null && !configuration.IsJoint && !MembershipPolicy.HasSuccessor(members, _rules);
+        foreach (NodeId removed in _sentReports.Keys.Where(member => !configuration.IsMember(member)).ToArray())
+            _sentReports.Remove(removed);
+        bool hasVacancy = _rules is not null && (configuration.IsJoint || MembershipPolicy.NeedsAnotherVoter(members, _rules));
+        bool hasNoSuccessor = _rules is not null && !configuration.IsJoint && !MembershipPolicy.HasReplacementVoter(members, _rules);
         bool isQuorumSafe = _rules is not null && isConfigStable && MembershipPolicy.HasHealthyQuorum(members);
-        bool keepsVotes = _rules is null
+        bool areVotersFinal = _rules is null
             || (isConfigStable && (hasNoSuccessor || (isQuorumSafe && !MembershipPolicy.CanReplaceVoter(members, _rules))));
         bool isLeaderLeaving = members.Any(member => member is { IsLeader: true, IsStopping: true })
             && members.Any(member => member.EligibleTicks is not null);
         Configuration committed = context.Core.ConfigurationAt(context.Core.Commit);
         foreach (MemberHealth member in members)
         {
-            bool isReleased = member is { IsStopping: true, IsDraining: false } && (keepsVotes || (!member.HasVote && !committed.IsVoter(member.Id)));
-            isReleased &= !member.IsLeader || _rules is null || !MembershipPolicy.HasStoppingLearner(members);
+            bool mayExit = member is { IsStopping: true, IsDraining: false }
+                && (areVotersFinal || (!member.HasVote && !committed.IsVoter(member.Id)));
+            mayExit &= !member.IsLeader || _rules is null || !MembershipPolicy.HasStoppingLearner(members);
             bool isSpare = _rules is null || (member is { HasVote: false, EligibleTicks: not null } && !hasVacancy);
-            LeaderReport report = new(Term, _detector.ReportOf(member.Id)?.Session ?? 0, isReleased, isSpare, _health)
+            LeaderReport report = new(Term, _detector.ReportOf(member.Id)?.Session ?? 0, mayExit, isSpare, _health)
             {
-                IsDispensable = member.IsStopping && isQuorumSafe,
-                HasNoSuccessor = hasNoSuccessor,
+                HasQuorumWithoutMember = member.IsStopping && isQuorumSafe,
+                HasNoReplacementVoter = hasNoSuccessor,
                 IsLeaderLeaving = isLeaderLeaving,
             };
             if (member.IsLeader)
                 LocalReport = report;
             else
                 Send(member.Id, report);
-            if (isReleased)
-                _detector.MarkReleased(member.Id);
+            if (mayExit)
+                _detector.MarkAllowedToExit(member.Id);
         }
     }
 
     private void Send(NodeId member, LeaderReport report)
     {
-        if (_sent.TryGetValue(member, out (LeaderReport Report, long Tick) last) && last.Report == report
-            && context.State.Tick - last.Tick < RepeatTimeouts * _options.ElectionTicks)
+        if (_sentReports.TryGetValue(member, out (LeaderReport Report, long Tick) lastSent) && lastSent.Report == report
+            && context.State.Tick - lastSent.Tick < ResendAfterElectionTimeouts * _options.ElectionTicks)
         {
             return;
         }
-        _sent[member] = (report, context.State.Tick);
+        _sentReports[member] = (report, context.State.Tick);
         context.Transport.SendDatagram(member, ReportHeardInput.ChannelOf(_options.Group), report.Encode());
     }
 
@@ -114,8 +117,8 @@ internal sealed class LeaderAutopilot(DriverContext context, LeaderHandOver hand
         if (!decision.Removed.All(member => TryRecordRemoval(member, configuration)))
             return;
         bool isAccepted = decision.NextLeader != NodeId.None
-            ? handOver.Attempt(context.Core, decision.NextLeader)
-            : context.Core.ChangeMembership(decision.Steps()).Status == ChangeStatus.Appended;
+            ? leadershipTransfer.AttemptTransfer(context.Core, decision.NextLeader)
+            : context.Core.ChangeMembership(decision.ToMemberChanges()).Status == ChangeStatus.Appended;
         if (isAccepted)
             context.Observer.MembershipDecided(decision.Description);
     }
@@ -123,9 +126,9 @@ internal sealed class LeaderAutopilot(DriverContext context, LeaderHandOver hand
     // The record precedes the change in the log, so no removal can be committed without it.
     private bool TryRecordRemoval(NodeId member, Configuration configuration)
     {
-        if (_options.RecordRemoval?.Invoke(member, configuration.AddressOf(member), configuration.Format.Machine) is not { } command)
+        if (_options.CreateMemberRemovalCommand?.Invoke(member, configuration.AddressOf(member), configuration.Format.Machine) is not { } command)
             return true;
-        Memory<byte> envelope = CommandEnvelope.Copy(command, new byte[CommandEnvelope.HeaderBytes + command.Length]);
+        Memory<byte> envelope = CommandEnvelope.CopyPayload(command, new byte[CommandEnvelope.HeaderBytes + command.Length]);
         // No caller waits for the result.
         CommandEnvelope.WriteHeader(envelope.Span, NodeId.None, session: 0, requestId: 0);
         return context.Core.Propose(requestId: 0, envelope).Status == ProposeStatus.Appended;

@@ -7,45 +7,47 @@ namespace RaftKv.Node.Driver;
 /// <summary>The leader's report to one member: the cluster's health and that member's status.</summary>
 /// <param name="Term">The leader's term.</param>
 /// <param name="Session">The session of the member that the report is for, or 0 if the member has not reported.</param>
-/// <param name="IsReleased">Whether the member is stopping and may exit now.</param>
-/// <param name="IsSpare">Whether the member is eligible to vote, but the cluster needs no further voter.</param>
+/// <param name="MayExit">Whether the member is stopping and may exit now.</param>
+/// <param name="IsSpareLearner">Whether the member is eligible to vote, but the cluster needs no further voter.</param>
 /// <param name="Health">The cluster's health, or null until the leader knows which members are reachable.</param>
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
-internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bool IsSpare, ClusterHealth? Health)
+internal sealed record LeaderReport(Term Term, long Session, bool MayExit, bool IsSpareLearner, ClusterHealth? Health)
 {
-    private const byte Kind = 2;
+    private const byte KindByte = 2;
     private const int FixedBytes = 26;
-    private const int Released = 1;
-    private const int Spare = 2;
-    private const int HasHealth = 4;
-    private const int Degraded = 8;
-    private const int Dispensable = 16;
-    private const int NoSuccessor = 32;
-    private const int LeaderLeaving = 64;
+    private const int MayExitFlag = 1;
+    private const int SpareFlag = 2;
+    private const int HasHealthFlag = 4;
+    private const int DegradedFlag = 8;
+    private const int QuorumWithoutMemberFlag = 16;
+    private const int NoReplacementFlag = 32;
+    private const int LeaderLeavingFlag = 64;
 
     // These limits keep the report within one datagram, however many members are unreachable.
-    private const int AbsentMax = 1024;
+    private const int AbsentMembersMax = 1024;
     private const int ActivityBytesMax = 16 * 1024;
 
     /// <summary>Whether the member is shutting down and the healthy voters are a quorum without it.</summary>
-    public bool IsDispensable { get; init; }
+    public bool HasQuorumWithoutMember { get; init; }
 
     /// <summary>Whether no learner can replace a voter, because every learner is shutting down or there is none.</summary>
-    public bool HasNoSuccessor { get; init; }
+    public bool HasNoReplacementVoter { get; init; }
 
     /// <summary>Whether the leader is shutting down and is about to be replaced.</summary>
     public bool IsLeaderLeaving { get; init; }
 
     public byte[] Encode()
     {
-        NodeId[] absent = [.. Health?.Absent.Take(AbsentMax) ?? []];
+        NodeId[] absent = [.. Health?.Absent.Take(AbsentMembersMax) ?? []];
         string activity = Health?.Activity ?? "";
         int activityBytes = Math.Min(activity.Length, ActivityBytesMax);
         byte[] bytes = new byte[FixedBytes + absent.Length * sizeof(long) + activityBytes];
-        bytes[0] = Kind;
-        bytes[1] = (byte)((IsReleased ? Released : 0) | (IsSpare ? Spare : 0)
-            | (Health is null ? 0 : HasHealth) | (Health?.IsDegraded == true ? Degraded : 0)
-            | (IsDispensable ? Dispensable : 0) | (HasNoSuccessor ? NoSuccessor : 0) | (IsLeaderLeaving ? LeaderLeaving : 0));
+        bytes[0] = KindByte;
+        bytes[1] = (byte)((MayExit ? MayExitFlag : 0) | (IsSpareLearner ? SpareFlag : 0)
+            | (Health is null ? 0 : HasHealthFlag) | (Health?.IsDegraded == true ? DegradedFlag : 0)
+            | (HasQuorumWithoutMember ? QuorumWithoutMemberFlag : 0) | (HasNoReplacementVoter ? NoReplacementFlag : 0) | (IsLeaderLeaving
+                ? LeaderLeavingFlag
+                : 0));
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), Session);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(18), (ushort)(Health?.FailuresTolerated ?? 0));
@@ -61,30 +63,30 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
     /// <summary>Returns null if the bytes are not a leader report.</summary>
     public static LeaderReport? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < FixedBytes || bytes[0] != Kind)
+        if (bytes.Length < FixedBytes || bytes[0] != KindByte)
             return null;
         (int count, int activityBytes) = (BinaryPrimitives.ReadUInt16LittleEndian(bytes[22..]), BinaryPrimitives.ReadUInt16LittleEndian(bytes[24..]));
-        int activityAt = FixedBytes + count * sizeof(long);
-        if (bytes.Length < activityAt + activityBytes)
+        int activityOffset = FixedBytes + count * sizeof(long);
+        if (bytes.Length < activityOffset + activityBytes)
             return null;
         NodeId[] absent = new NodeId[count];
         for (int i = 0; i < count; i++)
             absent[i] = new NodeId(BinaryPrimitives.ReadInt64LittleEndian(bytes[(FixedBytes + i * sizeof(long))..]));
-        ClusterHealth? health = (bytes[1] & HasHealth) == 0 ? null : new()
+        ClusterHealth? health = (bytes[1] & HasHealthFlag) == 0 ? null : new()
         {
             FailuresTolerated = BinaryPrimitives.ReadUInt16LittleEndian(bytes[18..]),
             Voters = BinaryPrimitives.ReadUInt16LittleEndian(bytes[20..]),
             Absent = absent,
-            IsDegraded = (bytes[1] & Degraded) != 0,
-            Activity = Encoding.ASCII.GetString(bytes.Slice(activityAt, activityBytes)),
+            IsDegraded = (bytes[1] & DegradedFlag) != 0,
+            Activity = Encoding.ASCII.GetString(bytes.Slice(activityOffset, activityBytes)),
         };
         return new LeaderReport(
             new Term(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..])), BinaryPrimitives.ReadInt64LittleEndian(bytes[10..]),
-            (bytes[1] & Released) != 0, (bytes[1] & Spare) != 0, health)
+            (bytes[1] & MayExitFlag) != 0, (bytes[1] & SpareFlag) != 0, health)
         {
-            IsDispensable = (bytes[1] & Dispensable) != 0,
-            HasNoSuccessor = (bytes[1] & NoSuccessor) != 0,
-            IsLeaderLeaving = (bytes[1] & LeaderLeaving) != 0,
+            HasQuorumWithoutMember = (bytes[1] & QuorumWithoutMemberFlag) != 0,
+            HasNoReplacementVoter = (bytes[1] & NoReplacementFlag) != 0,
+            IsLeaderLeaving = (bytes[1] & LeaderLeavingFlag) != 0,
         };
     }
 }

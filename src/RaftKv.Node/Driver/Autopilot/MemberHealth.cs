@@ -34,7 +34,7 @@ internal sealed record MemberHealth(NodeId Id, MemberKind Kind)
     public int? Ordinal { get; init; }
 
     /// <summary>Whether the member is stopping and has been allowed to exit.</summary>
-    public bool IsReleased { get; init; }
+    public bool MayExit { get; init; }
 
     /// <summary>
     /// For how many ticks the member has been fit to vote: responding, caught up, with its incarnation recorded, and not stopping. Null if it is not

@@ -10,11 +10,11 @@ namespace RaftKv.Node.Driver;
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
 internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
 {
-    private const byte Kind = 1;
+    private const byte KindByte = 1;
     private const int FixedBytes = 11;
-    private const int Stopping = 1;
-    private const int Draining = 2;
-    private const int HasUptime = 4;
+    private const int StoppingFlag = 1;
+    private const int DrainingFlag = 2;
+    private const int HasUptimeFlag = 4;
 
     /// <summary>Whether the member is shutting down but still serves its application's requests, so that it must remain a member.</summary>
     /// <remarks>
@@ -28,23 +28,23 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
 
     /// <summary>For how many election timeouts this process has been in contact with a leader, apart from elections.</summary>
     /// <remarks>It has two bytes, because earlier releases take any four bytes after the zone for an ordinal.</remarks>
-    public ushort UptimeTimeouts { get; init; }
+    public ushort UptimeInElectionTimeouts { get; init; }
 
     public bool IsShuttingDown => IsStopping || IsDraining;
 
     public byte[] Encode()
     {
         int zoneBytes = Math.Min(Zone?.Length ?? 0, byte.MaxValue);
-        byte[] bytes = new byte[FixedBytes + zoneBytes + (Ordinal is null ? 0 : sizeof(int)) + (UptimeTimeouts == 0 ? 0 : sizeof(ushort))];
-        (bytes[0], bytes[1], bytes[10]) = (Kind, (byte)((IsStopping ? Stopping : 0) | (IsDraining ? Draining : 0)), (byte)zoneBytes);
+        byte[] bytes = new byte[FixedBytes + zoneBytes + (Ordinal is null ? 0 : sizeof(int)) + (UptimeInElectionTimeouts == 0 ? 0 : sizeof(ushort))];
+        (bytes[0], bytes[1], bytes[10]) = (KindByte, (byte)((IsStopping ? StoppingFlag : 0) | (IsDraining ? DrainingFlag : 0)), (byte)zoneBytes);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Session);
         Encoding.ASCII.GetBytes(Zone.AsSpan(0, zoneBytes), bytes.AsSpan(FixedBytes));
         if (Ordinal is { } ordinal)
             BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedBytes + zoneBytes), ordinal);
-        if (UptimeTimeouts > 0)
+        if (UptimeInElectionTimeouts > 0)
         {
-            bytes[1] |= HasUptime;
-            BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(^sizeof(ushort)), UptimeTimeouts);
+            bytes[1] |= HasUptimeFlag;
+            BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(^sizeof(ushort)), UptimeInElectionTimeouts);
         }
         return bytes;
     }
@@ -52,17 +52,19 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
     /// <summary>Returns null if the bytes are not a member report.</summary>
     public static MemberReport? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < FixedBytes || bytes[0] != Kind || bytes.Length < FixedBytes + bytes[10])
+        if (bytes.Length < FixedBytes || bytes[0] != KindByte || bytes.Length < FixedBytes + bytes[10])
             return null;
         string? zone = bytes[10] == 0 ? null : Encoding.ASCII.GetString(bytes.Slice(FixedBytes, bytes[10]));
         ReadOnlySpan<byte> rest = bytes[(FixedBytes + bytes[10])..];
         bool hasOrdinal = BinaryPrimitives.TryReadInt32LittleEndian(rest, out int ordinal);
         rest = rest[(hasOrdinal ? sizeof(int) : 0)..];
-        return new MemberReport(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), IsStopping: (bytes[1] & Stopping) != 0, zone)
+        return new MemberReport(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), IsStopping: (bytes[1] & StoppingFlag) != 0, zone)
         {
-            IsDraining = (bytes[1] & Draining) != 0,
+            IsDraining = (bytes[1] & DrainingFlag) != 0,
             Ordinal = hasOrdinal ? ordinal : null,
-            UptimeTimeouts = (bytes[1] & HasUptime) != 0 && BinaryPrimitives.TryReadUInt16LittleEndian(rest, out ushort uptime) ? uptime : default,
+            UptimeInElectionTimeouts = (bytes[1] & HasUptimeFlag) != 0 && BinaryPrimitives.TryReadUInt16LittleEndian(rest, out ushort uptime)
+                ? uptime
+                : default,
         };
     }
 }

@@ -16,7 +16,7 @@ internal sealed record MembershipDecision(string Description)
     /// <summary>The target of a leadership transfer, or no node if the decision is a configuration change.</summary>
     public NodeId NextLeader { get; init; }
 
-    public MemberChange[] Steps() =>
+    public MemberChange[] ToMemberChanges() =>
     [
         .. Promoted.Select(member => new MemberChange(MemberChangeKind.AddVoter, member)),
         .. Demoted.Select(member => new MemberChange(MemberChangeKind.AddLearner, member)),

@@ -18,34 +18,35 @@ internal static class MembershipPolicy
         // Without a quorum a change cannot be committed, and would only obstruct a recovery.
         if (!IsQuorum(members, member => !member.IsUnreachable))
             return null;
-        return ReplaceFailedVoter(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? StepDown(members)
+        return ReplaceFailedVoter(members, rules) ?? PromoteLearners(members, rules)
+            ?? DemoteSurplusVoter(members, rules) ?? RemoveGoneLearners(members, rules) ?? StepDownIfDraining(members)
             ?? Rebalance(members) ?? TolerateZoneLoss(members, rules);
     }
 
     /// <summary>
     /// Whether the cluster needs another voter. A learner is then promoted once it has been fit for long enough and any failing voter has timed out.
     /// </summary>
-    public static bool HasVacancy(IReadOnlyList<MemberHealth> members, MembershipRules rules)
+    public static bool NeedsAnotherVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
         MemberHealth[] projected =
             [.. members.Select(member => member.IsUnreachable || member.IsBehind ? member with { UnreachableTicks = long.MaxValue } : member)];
-        MembershipRules immediateRules = rules with { SteadyTicks = 0 };
-        return (ReplaceFailedVoter(projected, immediateRules) ?? Grow(projected, immediateRules)) is not null;
+        MembershipRules immediateRules = rules with { PromoteAfterTicks = 0 };
+        return (ReplaceFailedVoter(projected, immediateRules) ?? PromoteLearners(projected, immediateRules)) is not null;
     }
 
     /// <summary>
     /// Whether a stopping voter will be demoted if it waits, because there is a surplus voter or a reachable learner to replace it.
     /// </summary>
     public static bool CanReplaceVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules) =>
-        members.Count(member => member.HasVote) > rules.Voters
+        members.Count(member => member.HasVote) > rules.TargetVoters
         || members.Any(member => member is { Kind: MemberKind.Learner, IsUnreachable: false, IsStopping: false });
 
     /// <summary>
     /// Whether a voter could ever be demoted: there is a surplus voter, or a learner that is not stopping, even if that learner is slow or
     /// unreachable.
     /// </summary>
-    public static bool HasSuccessor(IReadOnlyList<MemberHealth> members, MembershipRules rules) =>
-        members.Count(member => member.HasVote) > rules.Voters || members.Any(member => member is { HasVote: false, IsStopping: false });
+    public static bool HasReplacementVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules) =>
+        members.Count(member => member.HasVote) > rules.TargetVoters || members.Any(member => member is { HasVote: false, IsStopping: false });
 
     /// <summary>Whether the voters that respond, have caught up and are not stopping are a quorum.</summary>
     public static bool HasHealthyQuorum(IReadOnlyList<MemberHealth> members) => IsQuorum(members, member => member.EligibleTicks is not null);
@@ -58,86 +59,93 @@ internal static class MembershipPolicy
         members.Any(member => member is { HasVote: false, IsStopping: true, IsDraining: false });
 
     private static bool IsQuorum(IReadOnlyList<MemberHealth> members, Func<MemberHealth, bool> isAvailable) =>
-        !QuorumLoss.IsLost(members.Count(member => member.HasVote), members.Count(member => member.HasVote && isAvailable(member)));
+        !QuorumLossDiagnosis.IsLost(members.Count(member => member.HasVote), members.Count(member => member.HasVote && isAvailable(member)));
 
     // Replaces a voter that is dead, cannot write or is stopping. A stopping voter may return soon, so the other failed voters are replaced first.
     // The leader is replaced last.
     private static MembershipDecision? ReplaceFailedVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        bool isSurplus = members.Count(member => member.HasVote) > rules.Voters;
+        bool isSurplus = members.Count(member => member.HasVote) > rules.TargetVoters;
         IEnumerable<MemberHealth> failed = members
             .Where(member => member.Kind == MemberKind.Voter
-                && (member.IsStopping || member.UnreachableTicks >= rules.ReplaceTicks || member.BehindTicks >= rules.ReplaceTicks))
+                && (member.IsStopping || member.UnreachableTicks >= rules.ReplaceAfterTicks || member.BehindTicks >= rules.ReplaceAfterTicks))
             .OrderBy(member => member.IsLeader).ThenBy(member => member.IsStopping);
         foreach (MemberHealth voter in failed)
         {
             MemberHealth? successor = isSurplus
                 ? null
-                : Successors(members, voter.IsStopping ? 0 : rules.SteadyTicks, excluded: voter).FirstOrDefault();
+                : PromotableLearners(members, voter.IsStopping ? 0 : rules.PromoteAfterTicks, excluded: voter).FirstOrDefault();
             if ((successor is null && !isSurplus) || (voter.IsLeader && HasStoppingLearner(members)))
                 continue;
 
             // Delay promoting a higher ordinal. If a StatefulSet scales to zero, that pod stops moments later, and low ordinals must stay voters.
-            if (voter.IsStopping && successor?.Ordinal > voter.Ordinal && voter.StoppingTicks < rules.SteadyTicks)
+            if (voter.IsStopping && successor?.Ordinal > voter.Ordinal && voter.StoppingTicks < rules.PromoteAfterTicks)
                 continue;
-            if (voter.IsLeader && NextLeader(members) is { } next)
+            if (voter.IsLeader && ChooseNextLeader(members) is { } next)
                 return new($"Leadership moves to member {next.Id}, because leader {voter.Id} is shutting down.") { NextLeader = next.Id };
             string reason = voter.IsStopping ? "it is shutting down"
                 : voter.IsUnreachable ? "it has been unreachable for longer than ReplaceVoterAfter"
                 : "it has lagged behind the log for longer than ReplaceVoterAfter (check its disk)";
             return successor is null
                 ? new($"Member {voter.Id} becomes a learner, because {reason} and there are surplus voters.") { Demoted = [voter.Id] }
-                : Swap(voter, successor, reason);
+                : SwapVoter(voter, successor, reason);
         }
         return null;
     }
 
     // Adds voters, but only to reach an odd number. An even number tolerates no more failures than the odd number below it. With two voters, neither
     // could be restarted.
-    private static MembershipDecision? Grow(IReadOnlyList<MemberHealth> members, MembershipRules rules)
+    private static MembershipDecision? PromoteLearners(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
         int voters = members.Count(member => member.HasVote);
-        int step = Math.Min(rules.Voters - voters, voters % 2 == 0 ? 1 : 2);
+        int promotionCount = Math.Min(rules.TargetVoters - voters, voters % 2 == 0 ? 1 : 2);
         List<NodeId> promoted = [];
-        while (promoted.Count < step && Successors(members, rules.SteadyTicks).FirstOrDefault() is { } successor)
+        while (promoted.Count < promotionCount && PromotableLearners(members, rules.PromoteAfterTicks).FirstOrDefault() is { } successor)
         {
             promoted.Add(successor.Id);
             members = [.. members.Select(member => member == successor ? successor with { Kind = MemberKind.Voter } : member)];
         }
-        return step > 0 && promoted.Count == step
-            ? new($"Promoting {MemberListText.Of(promoted)}, because Voters is {rules.Voters} and the cluster has {voters}.") { Promoted = promoted }
+        return promotionCount > 0 && promoted.Count == promotionCount
+            ? new($"Promoting {MemberListFormatter.Format(promoted)}, because Voters is {rules.TargetVoters} and the cluster has {voters}.")
+            {
+                Promoted = promoted,
+            }
             : null;
     }
 
     // Demotes a surplus voter, but only if the number of voters is even. With an odd number that would lower the fault tolerance, so the demotion
     // waits until a voter stops or dies.
-    private static MembershipDecision? Shrink(IReadOnlyList<MemberHealth> members, MembershipRules rules)
+    private static MembershipDecision? DemoteSurplusVoter(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
         int voters = members.Count(member => member.HasVote);
-        if (voters <= rules.Voters || voters % 2 != 0)
+        if (voters <= rules.TargetVoters || voters % 2 != 0)
             return null;
         MemberHealth? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false })
-            .OrderBy(member => member.IsHealthy).ThenByDescending(member => VotersIn(members, member.Zone)).FirstOrDefault();
+            .OrderBy(member => member.IsHealthy).ThenByDescending(member => VotersInZone(members, member.Zone)).FirstOrDefault();
         return voter is null
             ? null
-            : new($"Member {voter.Id} becomes a learner, because Voters is {rules.Voters} and the cluster has {voters}.") { Demoted = [voter.Id] };
+            : new($"Member {voter.Id} becomes a learner, because Voters is {rules.TargetVoters} and the cluster has {voters}.")
+            {
+                Demoted = [voter.Id],
+            };
     }
 
-    private static MembershipDecision? Prune(IReadOnlyList<MemberHealth> members, MembershipRules rules)
+    private static MembershipDecision? RemoveGoneLearners(IReadOnlyList<MemberHealth> members, MembershipRules rules)
     {
-        NodeId[] stopped = [.. members.Where(member => member is { HasVote: false, IsReleased: true } or
+        NodeId[] stopped = [.. members.Where(member => member is { HasVote: false, MayExit: true } or
             { HasVote: false, IsStopping: true, IsUnreachable: true }).Select(member => member.Id)];
         if (stopped.Length > 0)
-            return new($"Removing {MemberListText.Of(stopped)}, because of a graceful shutdown.") { Removed = stopped };
-        NodeId[] dead = [.. members.Where(member => !member.HasVote && member.UnreachableTicks >= rules.RemoveTicks).Select(member => member.Id)];
+            return new($"Removing {MemberListFormatter.Format(stopped)}, because of a graceful shutdown.") { Removed = stopped };
+        NodeId[] dead =
+            [.. members.Where(member => !member.HasVote && member.UnreachableTicks >= rules.RemoveAfterTicks).Select(member => member.Id)];
         return dead.Length > 0
-            ? new($"Removing {MemberListText.Of(dead)}, because no response arrived within RemoveMemberAfter.") { Removed = dead }
+            ? new($"Removing {MemberListFormatter.Format(dead)}, because no response arrived within RemoveMemberAfter.") { Removed = dead }
             : null;
     }
 
     // Transfers leadership as soon as the leader drains, even if it must remain a voter, because it may be killed at any moment.
-    private static MembershipDecision? StepDown(IReadOnlyList<MemberHealth> members) =>
-        members.FirstOrDefault(member => member is { IsLeader: true, IsDraining: true }) is { } leader && NextLeader(members) is { } next
+    private static MembershipDecision? StepDownIfDraining(IReadOnlyList<MemberHealth> members) =>
+        members.FirstOrDefault(member => member is { IsLeader: true, IsDraining: true }) is { } leader && ChooseNextLeader(members) is { } next
             ? new($"Leadership moves to member {next.Id}, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
             : null;
 
@@ -154,25 +162,30 @@ internal static class MembershipPolicy
     {
         MemberHealth[] voters = [.. members.Where(member => member.HasVote)];
         int tolerated = (voters.Length - 1) / 2;
-        MemberHealth[] crowded = [.. voters.Where(member => VotersIn(members, member.Zone) > tolerated).OrderBy(member => member.UptimeTicks)];
-        if (crowded.Length != tolerated + 1 || voters.Any(member => member.EligibleTicks is null || member.Zone is null))
+        MemberHealth[] majorityZoneVoters =
+            [.. voters.Where(member => VotersInZone(members, member.Zone) > tolerated).OrderBy(member => member.UptimeTicks)];
+        if (majorityZoneVoters.Length != tolerated + 1 || voters.Any(member => member.EligibleTicks is null || member.Zone is null))
             return null;
-        MemberHealth? voter = crowded.FirstOrDefault(member => member is { Kind: MemberKind.Voter, IsLeader: false });
-        MemberHealth? successor = Successors(members, rules.SteadyTicks).FirstOrDefault(learner => learner is { Zone: not null, HasCrashed: false }
-            && VotersIn(members, learner.Zone) < tolerated && (learner.IsInVacatedZone || 2 * learner.StableTicks > crowded[0].UptimeTicks));
-        return voter is null || successor is null ? null : Swap(voter, successor, $"the quorum would not survive the loss of zone {voter.Zone}");
+        MemberHealth? voter = majorityZoneVoters.FirstOrDefault(member => member is { Kind: MemberKind.Voter, IsLeader: false });
+        MemberHealth? successor = PromotableLearners(members, rules.PromoteAfterTicks).FirstOrDefault(
+            learner => learner is { Zone: not null, HasCrashed: false }
+            && VotersInZone(members, learner.Zone) < tolerated
+            && (learner.IsInVacatedZone || 2 * learner.StableTicks > majorityZoneVoters[0].UptimeTicks));
+        return voter is null || successor is null ? null : SwapVoter(voter, successor, $"the quorum would not survive the loss of zone {voter.Zone}");
     }
 
     // Swaps a voter only for a learner whose zone has at least two fewer voters, so that the swap is never reversed.
     private static MembershipDecision? SpreadAcrossZones(IReadOnlyList<MemberHealth> members)
     {
         MemberHealth? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, Zone: not null })
-            .MaxBy(member => VotersIn(members, member.Zone));
-        MemberHealth? successor = StableSuccessors(members).FirstOrDefault(member => member.Zone is not null);
+            .MaxBy(member => VotersInZone(members, member.Zone));
+        MemberHealth? successor = StablePromotableLearners(members).FirstOrDefault(member => member.Zone is not null);
         if (voter is null || successor is null)
             return null;
-        (int crowded, int sparse) = (VotersIn(members, voter.Zone), VotersIn(members, successor.Zone));
-        return crowded - sparse < 2 ? null : Swap(voter, successor, $"zone {voter.Zone} has {crowded} voters and zone {successor.Zone} has {sparse}");
+        (int fromZoneVoters, int toZoneVoters) = (VotersInZone(members, voter.Zone), VotersInZone(members, successor.Zone));
+        return fromZoneVoters - toZoneVoters < 2
+            ? null
+            : SwapVoter(voter, successor, $"zone {voter.Zone} has {fromZoneVoters} voters and zone {successor.Zone} has {toZoneVoters}");
     }
 
     // Prefers low ordinals as voters, because a StatefulSet removes its highest ordinals first and starts its lowest first. A swap never makes the
@@ -181,38 +194,39 @@ internal static class MembershipPolicy
     {
         foreach (MemberHealth voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.Ordinal))
         {
-            MemberHealth? successor = StableSuccessors(members, excluded: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
-                && (learner.Zone == voter.Zone || VotersIn(members, learner.Zone) < VotersIn(members, voter.Zone)));
+            MemberHealth? successor = StablePromotableLearners(members, excluded: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
+                && (learner.Zone == voter.Zone || VotersInZone(members, learner.Zone) < VotersInZone(members, voter.Zone)));
             if (successor is null)
                 continue;
             string reason = $"ordinal {successor.Ordinal} is preferred to ordinal {voter.Ordinal}";
-            return voter.IsLeader && NextLeader(members) is { } next
+            return voter.IsLeader && ChooseNextLeader(members) is { } next
                 ? new($"Leadership moves to member {next.Id}, because leader {voter.Id} gives up its vote: {reason}.") { NextLeader = next.Id }
-                : Swap(voter, successor, reason);
+                : SwapVoter(voter, successor, reason);
         }
 
         return null;
     }
 
-    private static MemberHealth? NextLeader(IReadOnlyList<MemberHealth> members) => members
+    private static MemberHealth? ChooseNextLeader(IReadOnlyList<MemberHealth> members) => members
         .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, EligibleTicks: not null }).MinBy(
             member => member.Ordinal ?? int.MaxValue);
 
     // The learners that can be promoted, best first: those that have not crashed, then by fewest voters in the zone, then proven, then lowest
     // ordinal, then fit for longest.
-    private static IEnumerable<MemberHealth> Successors(
-        IReadOnlyList<MemberHealth> members, long steadyTicks, MemberHealth? excluded = null) => members
-        .Where(member => member.Kind == MemberKind.Learner && member.EligibleTicks >= steadyTicks)
+    private static IEnumerable<MemberHealth> PromotableLearners(
+        IReadOnlyList<MemberHealth> members, long eligibleTicksMin, MemberHealth? excluded = null) => members
+        .Where(member => member.Kind == MemberKind.Learner && member.EligibleTicks >= eligibleTicksMin)
         .OrderBy(member => member.HasCrashed)
-        .ThenBy(member => VotersIn(members, member.Zone) - (excluded is not null && excluded.Zone == member.Zone ? 1 : 0))
+        .ThenBy(member => VotersInZone(members, member.Zone) - (excluded is not null && excluded.Zone == member.Zone ? 1 : 0))
         .ThenByDescending(member => member.IsStable).ThenBy(member => member.Ordinal ?? int.MaxValue)
         .ThenByDescending(member => member.EligibleTicks);
 
-    private static IEnumerable<MemberHealth> StableSuccessors(IReadOnlyList<MemberHealth> members, MemberHealth? excluded = null) =>
-        Successors(members, steadyTicks: 0, excluded).Where(member => member.IsStable);
+    private static IEnumerable<MemberHealth> StablePromotableLearners(IReadOnlyList<MemberHealth> members, MemberHealth? excluded = null) =>
+        PromotableLearners(members, eligibleTicksMin: 0, excluded).Where(member => member.IsStable);
 
-    private static int VotersIn(IReadOnlyList<MemberHealth> members, string? zone) => members.Count(member => member.HasVote && member.Zone == zone);
+    private static int VotersInZone(IReadOnlyList<MemberHealth> members, string? zone) =>
+        members.Count(member => member.HasVote && member.Zone == zone);
 
-    private static MembershipDecision Swap(MemberHealth voter, MemberHealth successor, string reason) =>
+    private static MembershipDecision SwapVoter(MemberHealth voter, MemberHealth successor, string reason) =>
         new($"Member {voter.Id} hands its vote to member {successor.Id}, because {reason}.") { Promoted = [successor.Id], Demoted = [voter.Id] };
 }

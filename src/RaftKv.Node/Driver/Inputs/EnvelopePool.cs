@@ -14,14 +14,14 @@ namespace RaftKv.Node.Driver;
 public sealed class EnvelopePool
 {
     // Buffer sizes are rounded up to multiples of this step. Long commands are not pooled, because copying them costs more than allocating.
-    private const int StepBytes = 64;
-    private const int BytesMax = 4096;
+    private const int SizeClassBytes = 64;
+    private const int BufferBytesMax = 4096;
 
     private readonly Lock _lock = new();
-    private readonly Stack<byte[]>?[] _free = new Stack<byte[]>?[BytesMax / StepBytes];
-    private readonly long _bytesMax;
-    private readonly bool _poisons;
-    private long _bytes;
+    private readonly Stack<byte[]>?[] _freeBySizeClass = new Stack<byte[]>?[BufferBytesMax / SizeClassBytes];
+    private readonly long _pooledBytesMax;
+    private readonly bool _overwritesOnReturn;
+    private long _pooledBytes;
 
     /// <summary>Creates an empty pool.</summary>
     /// <param name="bytesMax">How many bytes of free buffers are kept. The default is 4 MiB. A smaller value causes more allocations.</param>
@@ -30,38 +30,38 @@ public sealed class EnvelopePool
     /// </param>
     public EnvelopePool(long bytesMax = 4 * 1024 * 1024, bool? poisons = null)
     {
-        _bytesMax = bytesMax;
-        _poisons = poisons ?? (AppContext.TryGetSwitch("RaftKv.Audit", out bool isOn) && isOn);
+        _pooledBytesMax = bytesMax;
+        _overwritesOnReturn = poisons ?? (AppContext.TryGetSwitch("RaftKv.Audit", out bool isOn) && isOn);
     }
 
     /// <summary>Returns a buffer of at least the given size, or null if the size is too large to pool.</summary>
     internal byte[]? Rent(int bytes)
     {
-        if (bytes > BytesMax)
+        if (bytes > BufferBytesMax)
             return null;
-        int step = (bytes - 1) / StepBytes;
+        int sizeClass = (bytes - 1) / SizeClassBytes;
         lock (_lock)
         {
-            if (_free[step] is { Count: > 0 } free)
+            if (_freeBySizeClass[sizeClass] is { Count: > 0 } free)
             {
-                _bytes -= free.Peek().Length;
+                _pooledBytes -= free.Peek().Length;
                 return free.Pop();
             }
         }
-        return GC.AllocateUninitializedArray<byte>((step + 1) * StepBytes);
+        return GC.AllocateUninitializedArray<byte>((sizeClass + 1) * SizeClassBytes);
     }
 
     /// <summary>Returns a buffer that is no longer in use.</summary>
     internal void Return(byte[] memory)
     {
-        if (_poisons)
+        if (_overwritesOnReturn)
             memory.AsSpan().Fill(0xDB);
         lock (_lock)
         {
-            if (_bytes + memory.Length > _bytesMax)
+            if (_pooledBytes + memory.Length > _pooledBytesMax)
                 return;
-            _bytes += memory.Length;
-            (_free[memory.Length / StepBytes - 1] ??= new Stack<byte[]>()).Push(memory);
+            _pooledBytes += memory.Length;
+            (_freeBySizeClass[memory.Length / SizeClassBytes - 1] ??= new Stack<byte[]>()).Push(memory);
         }
     }
 }

@@ -24,7 +24,7 @@ public abstract class ProposalInput : RequestInput
     private protected void Reset(ReadOnlySpan<byte> payload, EnvelopePool? pool)
     {
         Reset();
-        (RequestId, SentTerm, WasRepeated) = (0, Term.Zero, false);
+        (RequestId, SentTerm, WasForwardedTwice) = (0, Term.Zero, false);
         Copy(payload, pool);
     }
 
@@ -36,11 +36,11 @@ public abstract class ProposalInput : RequestInput
         int length = CommandEnvelope.HeaderBytes + payload.Length;
         byte[]? memory = pool?.Rent(length);
         RentedBuffer = memory is null ? null : (pool!, memory);
-        Envelope = CommandEnvelope.Copy(payload, memory ?? GC.AllocateUninitializedArray<byte>(length));
+        Envelope = CommandEnvelope.CopyPayload(payload, memory ?? GC.AllocateUninitializedArray<byte>(length));
     }
 
     /// <summary>The size of the command including its envelope.</summary>
-    internal int Bytes => Envelope.Length;
+    internal int EnvelopeBytes => Envelope.Length;
 
     /// <summary>The command in its envelope. The header is written when the driver assigns the request ID.</summary>
     internal Memory<byte> Envelope { get; private set; }
@@ -60,7 +60,7 @@ public abstract class ProposalInput : RequestInput
     internal Term SentTerm { get; set; }
 
     /// <summary>Whether the proposal was forwarded twice in the same term, so that a rejection may apply only to the second copy.</summary>
-    internal bool WasRepeated { get; set; }
+    internal bool WasForwardedTwice { get; set; }
 
     /// <summary>Called once, on the driver's thread, with the state machine's result. Must not call back into the driver.</summary>
     protected internal abstract void Succeed(CommandResult result);
@@ -71,7 +71,7 @@ public abstract class ProposalInput : RequestInput
     /// <summary>Copies the command to a new buffer, because the log may still refer to the old one, which must never change.</summary>
     internal void CopyEnvelope()
     {
-        Envelope = CommandEnvelope.Copy(Envelope.Span[CommandEnvelope.HeaderBytes..], new byte[Envelope.Length]);
+        Envelope = CommandEnvelope.CopyPayload(Envelope.Span[CommandEnvelope.HeaderBytes..], new byte[Envelope.Length]);
         RentedBuffer = null;
     }
 }

@@ -12,7 +12,7 @@ namespace RaftKv.Node.Driver;
 public sealed class ReportHeardInput(NodeId from, ReadOnlyMemory<byte> report) : NodeInput
 {
     // Report channels start here. No group has an ID this large, so builds that predate reports drop these datagrams.
-    private const long ChannelsFrom = 1L << 62;
+    private const long FirstReportChannel = 1L << 62;
 
     /// <summary>The sender.</summary>
     public NodeId From { get; } = from;
@@ -21,8 +21,8 @@ public sealed class ReportHeardInput(NodeId from, ReadOnlyMemory<byte> report) :
     public ReadOnlyMemory<byte> Report { get; } = report;
 
     /// <summary>Returns the channel on which a group's drivers exchange datagrams.</summary>
-    internal static GroupId ChannelOf(GroupId group) => new(ChannelsFrom + group.Value);
+    internal static GroupId ChannelOf(GroupId group) => new(FirstReportChannel + group.Value);
 
     /// <summary>Returns the group whose drivers use a channel, or null if the channel is an ordinary group ID.</summary>
-    internal static GroupId? GroupOf(GroupId channel) => channel.Value >= ChannelsFrom ? new GroupId(channel.Value - ChannelsFrom) : null;
+    internal static GroupId? GroupOf(GroupId channel) => channel.Value >= FirstReportChannel ? new GroupId(channel.Value - FirstReportChannel) : null;
 }

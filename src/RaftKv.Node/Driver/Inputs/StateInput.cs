@@ -24,7 +24,7 @@ public sealed class StateProgressedInput(long fetch, long bytes) : StateInput(fe
     public long Bytes { get; } = bytes;
 
     /// <summary>The last entry that the snapshot includes.</summary>
-    internal LogIndex Through { get; init; }
+    internal LogIndex LastIncludedIndex { get; init; }
 }
 
 /// <summary>The snapshot is complete, durable and verified.</summary>

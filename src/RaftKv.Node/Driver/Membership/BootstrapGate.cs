@@ -16,11 +16,11 @@ namespace RaftKv.Node.Driver;
 internal sealed class BootstrapGate
 {
     // How many election timeouts to wait for a member that has not responded and is not known to be unreachable.
-    private const int WaitTimeouts = 3;
+    private const int WaitElectionTimeouts = 3;
 
     // The longer wait for a member that accepts connections, which may be paused, overloaded or still opening its log. The wait is bounded because a
     // proxy may accept connections for a member that has never started.
-    private const int LongWaitTimeouts = 60;
+    private const int LongWaitElectionTimeouts = 60;
 
     private static readonly LogIndex FirstEntry = new(1);
 
@@ -28,42 +28,42 @@ internal sealed class BootstrapGate
     private readonly Configuration _initialMembers;
     private readonly SortedSet<NodeId> _awaitingResponse = [];
     private readonly SortedSet<NodeId> _unreachable = [];
-    private readonly SortedSet<NodeId> _empty = [];
+    private readonly SortedSet<NodeId> _emptyMembers = [];
 
     // The members that have the group's data, each with an index that is committed there.
     private readonly SortedDictionary<NodeId, LogIndex> _membersWithData = [];
-    private NodeId[] _awaited = [];
+    private NodeId[] _blockingMembers = [];
     private LogIndex _requiredIndex;
     private bool _isDone;
 
-    public BootstrapGate(DriverContext context, RaftStatus start)
+    public BootstrapGate(DriverContext context, RaftStatus initialStatus)
     {
-        (_context, _initialMembers) = (context, start.Configuration);
-        _isDone = start.Last.Index != LogIndex.Zero || !_initialMembers.IsVoter(start.Self);
+        (_context, _initialMembers) = (context, initialStatus.Configuration);
+        _isDone = initialStatus.Last.Index != LogIndex.Zero || !_initialMembers.IsVoter(initialStatus.Self);
         if (_isDone)
             return;
-        _awaitingResponse.UnionWith(_initialMembers.Members().Where(member => member != start.Self));
+        _awaitingResponse.UnionWith(_initialMembers.Members().Where(member => member != initialStatus.Self));
         UpdateRequiredIndex();
     }
 
     /// <summary>Why this member does not bootstrap, and the remedy. Null if nothing prevents it.</summary>
-    public string? Refusal { get; private set; }
+    public string? BlockedReason { get; private set; }
 
     /// <summary>Handles another node's membership notice.</summary>
-    public void OnNotice(NodeId from, MemberNotice notice)
+    public void OnAnnouncement(NodeId from, MemberNotice announcement)
     {
         if (_isDone)
             return;
         _awaitingResponse.Remove(from);
-        if (notice.Index == LogIndex.Zero && _initialMembers.IsVoter(from))
-            _empty.Add(from);
+        if (announcement.Index == LogIndex.Zero && _initialMembers.IsVoter(from))
+            _emptyMembers.Add(from);
         else
-            _empty.Remove(from);
+            _emptyMembers.Remove(from);
         // A recorded incarnation also proves that the sender has data, because incarnations are recorded only after an entry has been committed.
-        if (notice.Index == LogIndex.Zero)
+        if (announcement.Index == LogIndex.Zero)
             _membersWithData.Remove(from);
-        else if (notice.IsCommitted || !notice.Configuration.Incarnations.IsEmpty)
-            MarkHasData(from, notice.IsCommitted ? notice.Index : FirstEntry);
+        else if (announcement.IsCommitted || !announcement.Configuration.Incarnations.IsEmpty)
+            MarkHasData(from, announcement.IsCommitted ? announcement.Index : FirstEntry);
         UpdateRequiredIndex();
     }
 
@@ -89,18 +89,20 @@ internal sealed class BootstrapGate
         UpdateRequiredIndex();
 
         // Keep announcing the empty log, so that members that start later learn that this member has no data.
-        bool shouldAnnounce = _awaited.Length > 0 || (_membersWithData.Count > 0 && _context.State.Tick % options.ElectionTicks == 0);
+        bool shouldAnnounce = _blockingMembers.Length > 0 || (_membersWithData.Count > 0 && _context.State.Tick % options.ElectionTicks == 0);
         if (!shouldAnnounce || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
             return;
-        MemberNotice empty = new(options.Group, LogIndex.Zero, IsCommitted: true, _initialMembers);
+        MemberNotice emptyLogAnnouncement = new(options.Group, LogIndex.Zero, IsCommitted: true, _initialMembers);
         foreach (NodeId member in _initialMembers.Members().Where(member => member != options.Self))
-            _context.Transport.SendMembers(member, empty);
+            _context.Transport.SendMembers(member, emptyLogAnnouncement);
     }
 
-    private bool HasWaited(int timeouts) => _context.State.Tick >= timeouts * _context.Options.ElectionTicks;
+    private bool HasWaited(int electionTimeouts) => _context.State.Tick >= electionTimeouts * _context.Options.ElectionTicks;
 
     private bool IsAwaited(NodeId member) => !HasWaited(
-        _context.Options.IsResponseDue?.Invoke(member) == true ? LongWaitTimeouts : _unreachable.Contains(member) ? 0 : WaitTimeouts);
+        _context.Options.IsAwaitingResponse?.Invoke(member) == true
+            ? LongWaitElectionTimeouts
+            : _unreachable.Contains(member) ? 0 : WaitElectionTimeouts);
 
     private void MarkHasData(NodeId member, LogIndex committed) =>
         _membersWithData[member] = LogIndex.Max(_membersWithData.GetValueOrDefault(member), committed);
@@ -108,29 +110,33 @@ internal sealed class BootstrapGate
     private void UpdateRequiredIndex()
     {
         // Check who is awaited before collecting who has data. A handshake updates the two in the opposite order, so no member is missed.
-        _awaited = [.. _awaitingResponse.Where(IsAwaited)];
-        foreach (NodeId holder in _isDone ? [] : _context.Options.TakeMembersWithData?.Invoke() ?? [])
-            MarkHasData(holder, FirstEntry);
-        LogIndex required = _membersWithData.Count > 0 ? _membersWithData.Values.Max() : _awaited.Length > 0 ? FirstEntry : LogIndex.Zero;
+        _blockingMembers = [.. _awaitingResponse.Where(IsAwaited)];
+        foreach (NodeId memberWithData in _isDone ? [] : _context.Options.TakeMembersWithData?.Invoke() ?? [])
+            MarkHasData(memberWithData, FirstEntry);
+        LogIndex required = _membersWithData.Count > 0 ? _membersWithData.Values.Max() : _blockingMembers.Length > 0 ? FirstEntry : LogIndex.Zero;
         if (required != _requiredIndex)
             _context.Core.RequireLog(_requiredIndex = required);
-        Refusal = _membersWithData.Count > 0 ? DescribeHolders() : _awaited.Length > 0 && HasWaited(WaitTimeouts) ? DescribeAwaited() : null;
+        BlockedReason = _membersWithData.Count > 0
+            ? DescribeMembersWithData()
+            : _blockingMembers.Length > 0 && HasWaited(WaitElectionTimeouts) ? DescribeAwaited() : null;
     }
 
     private string DescribeAwaited() =>
         $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster yet, because one may exist at "
-        + $"{MemberListText.Of(_awaited)}, where connections are accepted but get no response. "
-        + $"It waits for up to {LongWaitTimeouts} election timeouts.";
+        + $"{MemberListFormatter.Format(_blockingMembers)}, where connections are accepted but get no response. "
+        + $"It waits for up to {LongWaitElectionTimeouts} election timeouts.";
 
-    private string DescribeHolders()
+    private string DescribeMembersWithData()
     {
-        string holders = MemberListText.Of(_membersWithData.Keys);
-        (string verb, string survivor) = _membersWithData.Count == 1 ? ("has", holders) : ("have", "the one of them with the newest log");
-        string message = $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster, because {holders} "
+        string memberList = MemberListFormatter.Format(_membersWithData.Keys);
+        (string verb, string survivor) = _membersWithData.Count == 1 ? ("has", memberList) : ("have", "the one of them with the newest log");
+        string message =
+            $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster, because {memberList} "
             + $"{verb} one. It waits for a leader of that cluster. If that cluster has removed it, add it as a new member.";
-        bool isLost = QuorumLoss.IsLost(_initialMembers.Voters.Length, _initialMembers.Voters.Length - 1 - _empty.Count);
-        return isLost || HasWaited(LongWaitTimeouts)
-            ? $"{message} If a quorum of the voters has lost its data permanently, no leader can be elected: {QuorumLoss.Recovery(survivor)}"
+        bool isQuorumLost = QuorumLossDiagnosis.IsLost(_initialMembers.Voters.Length, _initialMembers.Voters.Length - 1 - _emptyMembers.Count);
+        return isQuorumLost || HasWaited(LongWaitElectionTimeouts)
+            ? $"{message} If a quorum of the voters has lost its data permanently, no leader can be elected: "
+                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivor)}"
             : message;
     }
 }

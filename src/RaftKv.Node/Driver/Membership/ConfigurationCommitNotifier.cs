@@ -13,22 +13,22 @@ internal sealed class ConfigurationCommitNotifier
     private readonly RaftCore _core;
     private LogIndex? _pendingIndex;
 
-    public ConfigurationCommitNotifier(NodeDriverOptions options, RaftStatus start, RaftCore core)
+    public ConfigurationCommitNotifier(NodeDriverOptions options, RaftStatus initialStatus, RaftCore core)
     {
         (_onCommitted, _core) = (options.MembersCommitted ?? (static _ => { }), core);
-        if (start.Commit > LogIndex.Zero)
-            Notify(start.Commit);
-        if (start.ConfigurationIndex > start.Commit)
-            _pendingIndex = start.ConfigurationIndex;
+        if (initialStatus.Commit > LogIndex.Zero)
+            Notify(initialStatus.Commit);
+        if (initialStatus.ConfigurationIndex > initialStatus.Commit)
+            _pendingIndex = initialStatus.ConfigurationIndex;
     }
 
     /// <summary>Called when a new configuration takes effect.</summary>
-    public void Changed(ConfigurationChanged changed) => _pendingIndex = changed.Index;
+    public void OnConfigurationChanged(ConfigurationChanged changed) => _pendingIndex = changed.Index;
 
     /// <summary>Reports the current configuration if it has just been committed.</summary>
     public void NotifyIfCommitted()
     {
-        if (_pendingIndex is not { } next || _core.Commit < next)
+        if (_pendingIndex is not { } pendingIndex || _core.Commit < pendingIndex)
             return;
         _pendingIndex = null;
         Notify(_core.Commit);

@@ -20,39 +20,42 @@ internal sealed class QuorumGuard(DriverContext context)
     /// <param name="request">The request.</param>
     /// <param name="members">The configuration in effect, which is committed and not joint.</param>
     /// <param name="refusal">Why the change is rejected, or null while responses are awaited.</param>
-    public bool Allows(MembershipInput request, Configuration members, out RaftKvException? refusal)
+    public bool AllowsChange(MembershipInput request, Configuration members, out RaftKvException? refusal)
     {
-        refusal = request.Change.NeedsCaughtUp ? CheckCaughtUp(request.Change.Node) : null;
+        refusal = request.Change.RequiresCaughtUpLearner ? CheckCaughtUp(request.Change.Node) : null;
         if (refusal is not null)
             return false;
         if (request.Change.IsForced
-            || Changer.EnterJoint(members, autoLeave: true, request.Change.Steps(), out Configuration next) != ChangeError.None
-            || next.Voters.SequenceEqual(members.Voters))
+            || Changer.EnterJoint(members, autoLeave: true, request.Change.ToMemberChanges(), out Configuration nextMembers) != ChangeError.None
+            || nextMembers.Voters.SequenceEqual(members.Voters))
         {
             return true;
         }
         context.Core.Wake();
         (long startTick, LogIndex commit) = request.QuorumCheckStart ??= (context.State.Tick, context.Core.Commit);
-        long waited = context.State.Tick - startTick;
+        long waitedTicks = context.State.Tick - startTick;
         PeerStatus[] voters = [.. context.Core.Status.Peers.Where(peer => members.IsVoter(peer.Peer))];
         NodeId[] missing =
-            [.. voters.Where(peer => !peer.HasAnswered || peer.SilentTicks >= waited || peer.Match < commit).Select(peer => peer.Peer)];
-        if (HasMajority(next, members, missing))
+            [.. voters.Where(peer => !peer.HasAnswered || peer.SilentTicks >= waitedTicks || peer.Match < commit).Select(peer => peer.Peer)];
+        if (HasMajority(nextMembers, members, missing))
             return true;
-        NodeId[] lost = waited >= _timeoutTicks ? missing : [.. voters.Where(peer => peer.SilentTicks >= _timeoutTicks).Select(peer => peer.Peer)];
-        if (!HasMajority(next, members, lost))
+        NodeId[] lost = waitedTicks >= _timeoutTicks
+            ? missing
+            : [.. voters.Where(peer => peer.SilentTicks >= _timeoutTicks).Select(peer => peer.Peer)];
+        if (!HasMajority(nextMembers, members, lost))
         {
-            refusal = Refusal(
+            refusal = CreateError(
                 RaftKvError.UnhealthyCluster,
-                $"Refused in an unhealthy cluster: with {MemberListText.Of(lost)} unreachable or lagging, the voters after this change "
-                + $"({string.Join(", ", next.Voters.ToArray())}) would have no quorum. Start or remove those members first, or force the change.");
+                $"Refused in an unhealthy cluster: with {MemberListFormatter.Format(lost)} unreachable or lagging, the voters after this change "
+                + $"({string.Join(", ", nextMembers.Voters.ToArray())}) would have no quorum. Start or remove those members first, or force the "
+                + "change.");
         }
         return false;
     }
 
     // A new witness votes immediately, but cannot respond before it is a member. It is assumed to start if all other voters respond.
-    private static bool HasMajority(Configuration next, Configuration members, NodeId[] missing) => missing.Length == 0
-        || 2 * next.Voters.ToArray().Count(voter => members.IsVoter(voter) && !missing.Contains(voter)) > next.Voters.Length;
+    private static bool HasMajority(Configuration nextMembers, Configuration members, NodeId[] missing) => missing.Length == 0
+        || 2 * nextMembers.Voters.ToArray().Count(voter => members.IsVoter(voter) && !missing.Contains(voter)) > nextMembers.Voters.Length;
 
     // As in etcd, a learner counts as caught up when it has 90% of the log.
     private RaftKvException? CheckCaughtUp(NodeId learner)
@@ -61,9 +64,9 @@ internal sealed class QuorumGuard(DriverContext context)
         long matchIndex = status.Peers.FirstOrDefault(peer => peer.Peer == learner).Match.Value;
         return matchIndex >= 9 * (status.Last.Index.Value - matchIndex)
             ? null
-            : Refusal(RaftKvError.LearnerNotReady, $"Member {learner} has not caught up: it has {matchIndex} of {status.Last.Index} entries.");
+            : CreateError(RaftKvError.LearnerNotReady, $"Member {learner} has not caught up: it has {matchIndex} of {status.Last.Index} entries.");
     }
 
-    private RaftKvException Refusal(RaftKvError error, string message) =>
+    private RaftKvException CreateError(RaftKvError error, string message) =>
         new(message, WriteOutcome.NotApplied, context.Options.Self) { Error = error };
 }

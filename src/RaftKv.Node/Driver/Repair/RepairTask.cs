@@ -15,40 +15,40 @@ internal abstract class RepairTask(int electionTicks, NodeId leader)
     public bool IsFinished { get; protected set; }
 
     /// <summary>Why the task is impossible or unnecessary, or null.</summary>
-    public RaftKvException? Refusal { get; protected set; }
+    public RaftKvException? StopReason { get; protected set; }
 
     /// <summary>The error that requests get while the task runs.</summary>
     public abstract RaftKvException RequestError { get; }
 
     /// <summary>Ticks since the task began.</summary>
-    protected long Now { get; private set; }
+    protected long NowTick { get; private set; }
 
     /// <summary>The leader seen within the last election timeout, if any, with the ticks of its first and latest message.</summary>
     protected (NodeId Node, Term Term, long Since, long ReceivedAt) Leader { get; private set; } = (leader, default, 0, 0);
 
     public void Tick()
     {
-        Now++;
-        if (Now - Leader.ReceivedAt > electionTicks)
+        NowTick++;
+        if (NowTick - Leader.ReceivedAt > electionTicks)
             Leader = default;
         Advance();
     }
 
     /// <summary>Notes the sender of a Raft message, and whether it is a leader.</summary>
-    public void Receive(Message message)
+    public void ObserveRaftMessage(Message message)
     {
-        _lastContact[message.From] = Now;
+        _lastContact[message.From] = NowTick;
         if (message is not (AppendRequest or Heartbeat or SnapshotOffer) || message.Term < Leader.Term)
             return;
         bool isNew = message.From != Leader.Node || message.Term != Leader.Term;
-        Leader = (message.From, message.Term, isNew ? Now : Leader.Since, Now);
+        Leader = (message.From, message.Term, isNew ? NowTick : Leader.Since, NowTick);
     }
 
     /// <summary>Handles another member's log repair message.</summary>
-    public abstract void OnNotice(NodeId from, RepairNotice notice);
+    public abstract void OnPeerMessage(NodeId from, RepairNotice notice);
 
     /// <summary>Handles another node's membership notice. It may show that this member was removed, in which case no member will help it.</summary>
-    public abstract void OnNotice(NodeId from, MemberNotice notice);
+    public abstract void OnPeerMessage(NodeId from, MemberNotice notice);
 
     /// <summary>Handles a response from the log, the state machine or the transport.</summary>
     /// <returns>Whether the input belonged to this task.</returns>
@@ -60,7 +60,7 @@ internal abstract class RepairTask(int electionTicks, NodeId leader)
     }
 
     /// <summary>Whether a member has sent a message recently, and so is likely to respond. A candidate keeps sending vote requests.</summary>
-    protected bool HasRecentContact(NodeId node) => _lastContact.TryGetValue(node, out long at) && Now - at <= 2 * electionTicks;
+    protected bool HasRecentContact(NodeId node) => _lastContact.TryGetValue(node, out long at) && NowTick - at <= 2 * electionTicks;
 
     /// <summary>Advances the task as far as is possible now.</summary>
     protected abstract void Advance();

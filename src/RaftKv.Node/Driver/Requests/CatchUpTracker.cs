@@ -14,7 +14,7 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     // The ReadIndex request in flight, the tick at which it was sent, and its result.
     private long? _requestId;
     private long _requestTick = -1;
-    private LogIndex? _target;
+    private LogIndex? _targetIndex;
 
     // The commit index that a leader last sent, and its value at the start of the current request-timeout interval.
     private LogIndex _leaderCommit;
@@ -29,7 +29,7 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     public bool HasLostLeader => LeaderlessTicks >= context.Options.ElectionTicks;
 
     /// <summary>Whether no leader has made contact for longer than an election takes.</summary>
-    public bool IsCutOff => LeaderlessTicks > 2 * context.Options.ElectionTicks;
+    public bool IsIsolated => LeaderlessTicks > 2 * context.Options.ElectionTicks;
 
     public void OnMessage(Message message)
     {
@@ -45,14 +45,14 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     public void OnReadResult(ReadResult result)
     {
         if (result.RequestId == _requestId)
-            (_requestId, _target) = (null, result.Outcome == ReadOutcome.Confirmed ? result.Index : null);
+            (_requestId, _targetIndex) = (null, result.Outcome == ReadOutcome.Confirmed ? result.Index : null);
     }
 
     public void Tick()
     {
         LeaderlessTicks = _state.Role == Role.Leader || _state.IsQuiesced ? 0 : LeaderlessTicks + 1;
         if (HasLostLeader)
-            (IsCaughtUp, _target) = (false, null);
+            (IsCaughtUp, _targetIndex) = (false, null);
         if (_state.Tick % IntervalTicks != 0)
             return;
         IsCaughtUp &= _state.Applied >= _requiredIndex;
@@ -64,12 +64,12 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     {
         if (IsCaughtUp)
             return;
-        if (_target is null && _requestId is null && _state.Leader != NodeId.None && !HasLostLeader)
+        if (_targetIndex is null && _requestId is null && _state.Leader != NodeId.None && !HasLostLeader)
             RequestReadIndex();
-        if (_target is not { } target || _state.Applied < target)
+        if (_targetIndex is not { } target || _state.Applied < target)
             return;
         // If catching up took long, the leader has advanced since, so another round is needed.
-        (IsCaughtUp, _target) = (_state.Tick - _requestTick <= IntervalTicks, null);
+        (IsCaughtUp, _targetIndex) = (_state.Tick - _requestTick <= IntervalTicks, null);
     }
 
     private int IntervalTicks => Math.Max(context.Options.RequestTicks, context.Options.ElectionTicks);
@@ -79,12 +79,12 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     {
         if (_state.Role == Role.Leader)
         {
-            (_requestTick, _target) = (_state.Tick, context.Core.Commit);
+            (_requestTick, _targetIndex) = (_state.Tick, context.Core.Commit);
             return;
         }
         if (_requestTick == _state.Tick)
             return;
-        long requestId = reads.TakeRequestId();
+        long requestId = reads.NextRequestId();
         (_requestTick, _requestId) = (_state.Tick, context.Core.Read(requestId) == ReadStatus.Waiting ? requestId : null);
     }
 }

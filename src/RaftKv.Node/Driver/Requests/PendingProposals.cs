@@ -20,7 +20,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private readonly RequestQueue _requests = new(options.RequestTicks);
     private readonly Dictionary<long, ProposalInput> _sent = [];
     private readonly List<Proposal> _batch = [];
-    private readonly LoggedEnvelopes _logged = new();
+    private readonly CommandBufferRecycler _loggedEnvelopes = new();
 
     // Proposals of this member's current leadership that complete on commit, in log order.
     private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommitted = new();
@@ -36,7 +36,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     public int Count => _requests.Count;
 
     /// <summary>Whether the oldest proposal has used more than half of its timeout.</summary>
-    public bool IsBehind(long nowTick) => _requests.First is { } oldest && oldest.DeadlineTick - nowTick < (options.RequestTicks + 1) / 2;
+    public bool IsBacklogged(long nowTick) => _requests.First is { } oldest && oldest.DeadlineTick - nowTick < (options.RequestTicks + 1) / 2;
 
     public void Add(ProposalInput proposal, long nowTick)
     {
@@ -45,10 +45,10 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <summary>Marks unsent proposals for a retry, because a leader may be known now.</summary>
-    public void TryAgain() => _leaderMissing = false;
+    public void ScheduleRetry() => _leaderMissing = false;
 
     /// <summary>Hands unsent proposals to the core, in batches.</summary>
-    public void Flush(RaftCore core)
+    public void SubmitUnsent(RaftCore core)
     {
         if (_awaitingResponse.Count > 0 && core.Leader != NodeId.None)
             ResendPending(core);
@@ -58,7 +58,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         int next = 0;
         while (next < _sending.Count)
         {
-            int end = TakeBatch(next);
+            int end = FillBatch(next);
             if (_batch.Count > 0)
                 Propose(core, next, end);
             next = end;
@@ -88,12 +88,12 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 Requeue(proposal);
                 break;
             // The proposal never left this node, unless this was a repeated attempt.
-            case ProposeStatus.NoLeader when !proposal.WasRepeated:
+            case ProposeStatus.NoLeader when !proposal.WasForwardedTwice:
                 Requeue(proposal);
                 break;
             // The request or its response was lost. Within one term the leader deduplicates by request ID, so it is safe to resend.
             case ProposeStatus.Unknown when core.Term == proposal.SentTerm:
-                proposal.WasRepeated = true;
+                proposal.WasForwardedTwice = true;
                 if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
                     _awaitingResponse.Add(proposal.RequestId);
                 break;
@@ -119,7 +119,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         }
     }
 
-    public void Applied(AppliedInput applied)
+    public void OnApplied(AppliedInput applied)
     {
         for (int i = 0; i < applied.Results.Count; i++)
         {
@@ -152,7 +152,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <summary>Fails the proposals that have timed out.</summary>
-    public void Expire(long nowTick, NodeId leader)
+    public void FailExpired(long nowTick, NodeId leader)
     {
         while (_requests.PeekExpired(nowTick) is ProposalInput proposal)
         {
@@ -160,16 +160,16 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 Fail(proposal, RaftKvError.Timeout, "The deadline passed; the write may still be applied.", WriteOutcome.Unknown, leader);
             else
             {
-                string message = options.WithOutages("No leader accepted the write before the deadline.");
+                string message = options.AppendOutages("No leader accepted the write before the deadline.");
                 Fail(proposal, RaftKvError.NoLeader, message, WriteOutcome.NotApplied, leader);
             }
         }
         _unsent.RemoveAll(static proposal => proposal.IsCompleted);
     }
 
-    /// <inheritdoc cref="LoggedEnvelopes.Collect"/>
-    public void CollectEnvelopes(RaftCore core, InFlightReadys readys, LogIndex applied) =>
-        _logged.Collect(core, readys.Last, readys.ReturnedThrough, applied);
+    /// <inheritdoc cref="CommandBufferRecycler.ReturnUnreferenced"/>
+    public void ReclaimEnvelopes(RaftCore core, InFlightReadyTracker readys, LogIndex applied) =>
+        _loggedEnvelopes.ReturnUnreferenced(core, readys.LastNumber, readys.ReturnedThrough, applied);
 
     /// <summary>Fails the proposals that no leader has accepted. They are in no log.</summary>
     public void RefuseUnsent(RaftKvException refusal)
@@ -183,7 +183,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <summary>Fails all pending proposals.</summary>
-    public void Stop(RaftKvException reason)
+    public void FailAll(RaftKvException reason)
     {
         while (_requests.First is ProposalInput proposal)
         {
@@ -206,7 +206,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     // Fills the batch from the given list index, skipping completed proposals, and returns the index after the batch.
-    private int TakeBatch(int next)
+    private int FillBatch(int next)
     {
         _batch.Clear();
         for (int bytes = 0; next < _sending.Count && _batch.Count < BatchProposalsMax && bytes < BatchBytesMax; next++)
@@ -217,7 +217,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             proposal.RequestId = ++_lastRequestId;
             CommandEnvelope.WriteHeader(proposal.Envelope.Span, options.Self, options.Session, proposal.RequestId);
             _batch.Add(new Proposal(proposal.RequestId, proposal.Envelope));
-            bytes += proposal.Bytes;
+            bytes += proposal.EnvelopeBytes;
         }
         return next;
     }
@@ -262,7 +262,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             _uncommitted.Enqueue((new LogPosition(term, index), proposal));
         if (proposal.RentedBuffer is not { } rented)
             return;
-        _logged.Add(term, index, rented.Pool, rented.Memory);
+        _loggedEnvelopes.Add(term, index, rented.Pool, rented.Memory);
         proposal.TransferBufferToLog();
     }
 
@@ -284,7 +284,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     {
         _sent.Remove(proposal.RequestId);
         proposal.SentTerm = Term.Zero;
-        proposal.WasRepeated = false;
+        proposal.WasForwardedTwice = false;
         // Copy the command, because the log may still refer to the old buffer, which must never change.
         proposal.CopyEnvelope();
         _unsent.Add(proposal);

@@ -28,17 +28,17 @@ internal sealed class PendingReads(NodeDriverOptions options)
     }
 
     /// <summary>Returns the next ID for a read request to the core.</summary>
-    public long TakeRequestId() => ++_lastRequestId;
+    public long NextRequestId() => ++_lastRequestId;
 
     /// <summary>Marks waiting reads for a retry, because a leader may be known now.</summary>
-    public void TryAgain() => _leaderMissing = false;
+    public void ScheduleRetry() => _leaderMissing = false;
 
     /// <summary>Submits one read request to the core for all reads that have arrived since the last one.</summary>
-    public void Flush(RaftCore core)
+    public void SubmitUnsent(RaftCore core)
     {
         if (_unsent.Count == 0 || _leaderMissing)
             return;
-        long requestId = TakeRequestId();
+        long requestId = NextRequestId();
         if (core.Read(requestId) != ReadStatus.Waiting)
         {
             _leaderMissing = true;
@@ -63,10 +63,10 @@ internal sealed class PendingReads(NodeDriverOptions options)
         // An immediate retry could spin while leadership is unsettled, so retry at the next tick or leader change.
         _leaderMissing = true;
         _unsent.AddRange(reads);
-        Reuse(reads);
+        ReturnToPool(reads);
     }
 
-    public void Applied(LogIndex applied)
+    public void OnApplied(LogIndex applied)
     {
         while (_confirmed.TryPeek(out List<ReadInput>? reads, out long index) && index <= applied.Value)
         {
@@ -76,12 +76,12 @@ internal sealed class PendingReads(NodeDriverOptions options)
     }
 
     /// <summary>Fails the reads that have timed out.</summary>
-    public void Expire(long nowTick, NodeId leader)
+    public void FailExpired(long nowTick, NodeId leader)
     {
         while (_requests.PeekExpired(nowTick) is ReadInput read)
         {
             string message = leader == NodeId.None
-                ? options.WithOutages("No leader was known before the read's deadline.")
+                ? options.AppendOutages("No leader was known before the read's deadline.")
                 : "The leader did not confirm the read before the deadline.";
             Fail(read, leader == NodeId.None ? RaftKvError.NoLeader : RaftKvError.Timeout, message, leader);
         }
@@ -100,7 +100,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
     }
 
     /// <summary>Fails all pending reads.</summary>
-    public void Stop(RaftKvException reason)
+    public void FailAll(RaftKvException reason)
     {
         while (_requests.First is ReadInput read)
             Fail(read, reason.Error, reason.Message, NodeId.None, reason.InnerException);
@@ -118,10 +118,10 @@ internal sealed class PendingReads(NodeDriverOptions options)
             _requests.Complete(read);
             read.Succeed();
         }
-        Reuse(reads);
+        ReturnToPool(reads);
     }
 
-    private void Reuse(List<ReadInput> reads)
+    private void ReturnToPool(List<ReadInput> reads)
     {
         reads.Clear();
         if (_listPool.Count < PooledListsMax && reads.Capacity <= PooledCapacityMax)

@@ -1,7 +1,7 @@
 namespace RaftKv.Node.Driver;
 
 /// <summary>Pending requests in deadline order. All have the same timeout, so this is also arrival order, and adding and removing are O(1).</summary>
-internal sealed class RequestQueue(int requestTicks)
+internal sealed class RequestQueue(int timeoutTicks)
 {
     private RequestInput? _first;
     private RequestInput? _last;
@@ -10,7 +10,7 @@ internal sealed class RequestQueue(int requestTicks)
 
     public void Add(RequestInput request, long nowTick)
     {
-        request.DeadlineTick = nowTick + requestTicks;
+        request.DeadlineTick = nowTick + timeoutTicks;
         request.Previous = _last;
         if (_last is null)
             _first = request;

@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Driver;
 
-/// <summary>The phase of a member's shutdown. The numbers are sent in a <see cref="ShutdownNotice"/>.</summary>
+/// <summary>The phase of a member's shutdown. The numbers are sent in a <see cref="ShutdownAnnouncement"/>.</summary>
 internal enum ShutdownPhase : byte
 {
     /// <summary>The member is not shutting down.</summary>

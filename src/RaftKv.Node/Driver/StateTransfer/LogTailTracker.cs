@@ -7,37 +7,37 @@ namespace RaftKv.Node.Driver;
 /// <param name="bytesMax">N, the number of bytes.</param>
 internal sealed class LogTailTracker(LogIndex start, long bytesMax)
 {
-    private const int Parts = 64;
+    private const int SamplesPerTail = 64;
 
-    private readonly Queue<(LogIndex Index, long Total)> _marks = [];
+    private readonly Queue<(LogIndex Index, long Total)> _samples = [];
     private LogIndex _start = start;
-    private long _total;
-    private long _totalAtLastMark;
+    private long _totalBytes;
+    private long _totalBytesAtLastSample;
 
     /// <summary>
     /// The index at which roughly the last N bytes begin, or zero while the log is not known to exceed N bytes. Entries from before this session
     /// count as zero bytes.
     /// </summary>
-    public LogIndex First => _total > bytesMax ? _start : LogIndex.Zero;
+    public LogIndex FirstIndex => _totalBytes > bytesMax ? _start : LogIndex.Zero;
 
     public void Add(ReadOnlySpan<Entry> entries)
     {
         foreach (Entry entry in entries)
         {
-            _total += entry.SizeBytes;
-            if (_total - _totalAtLastMark <= bytesMax / Parts)
+            _totalBytes += entry.SizeBytes;
+            if (_totalBytes - _totalBytesAtLastSample <= bytesMax / SamplesPerTail)
                 continue;
-            _totalAtLastMark = _total;
-            _marks.Enqueue((entry.Index, _total));
+            _totalBytesAtLastSample = _totalBytes;
+            _samples.Enqueue((entry.Index, _totalBytes));
         }
-        while (_marks.TryPeek(out (LogIndex Index, long Total) mark) && _total - mark.Total > bytesMax)
-            _start = _marks.Dequeue().Index;
+        while (_samples.TryPeek(out (LogIndex Index, long Total) sample) && _totalBytes - sample.Total > bytesMax)
+            _start = _samples.Dequeue().Index;
     }
 
     /// <summary>Called after a snapshot has replaced the log up to an entry.</summary>
     public void Reset(LogIndex index)
     {
-        _marks.Clear();
-        (_start, _total, _totalAtLastMark) = (index, 0, 0);
+        _samples.Clear();
+        (_start, _totalBytes, _totalBytesAtLastSample) = (index, 0, 0);
     }
 }

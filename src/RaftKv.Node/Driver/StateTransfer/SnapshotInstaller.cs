@@ -22,40 +22,40 @@ internal sealed class SnapshotInstaller(DriverContext context)
     private bool _hasState;
 
     // Whether the log has recorded the installation, and the state machine has not finished it.
-    private bool _isRecorded;
+    private bool _isInstallRecorded;
 
     // The leader that offered the snapshot being fetched, and the snapshot's last entry once it is known.
-    private (NodeId Leader, LogIndex Through) _fetching;
+    private (NodeId Leader, LogIndex Through) _currentFetch;
     private LogPosition _position;
     private Configuration _configuration = Configuration.Empty;
 
     /// <summary>The number of the last fetch.</summary>
-    public long LastFetch => _fetchId;
+    public long LastFetchId => _fetchId;
 
     /// <summary>Whether a snapshot is being installed, so that the core is paused.</summary>
     public bool IsInstalling { get; private set; }
 
-    public void HandleOrder(SnapshotOrder order)
+    public void HandleFetchRequest(SnapshotOrder request)
     {
         if (IsInstalling)
             return;
-        if (order.WithoutState)
+        if (request.WithoutState)
         {
             // A witness stores only log positions, so there is nothing to fetch.
-            Begin(order.AtLeast, order.Configuration, hasState: false);
+            BeginInstall(request.AtLeast, request.Configuration, hasState: false);
             return;
         }
-        if (_isFetching && _fetching.Leader == order.From)
+        if (_isFetching && _currentFetch.Leader == request.From)
         {
             // The leader makes a new offer at each log release. Under load, a fetch that restarted each time would neither finish nor time out.
-            if (_fetching.Through == LogIndex.Zero || _fetching.Through >= order.AtLeast.Index)
+            if (_currentFetch.Through == LogIndex.Zero || _currentFetch.Through >= request.AtLeast.Index)
                 return;
             // The source is too slow, and only the leader keeps the log for its own transfer.
             _failures++;
         }
-        (_isFetching, _fetching) = (true, (order.From, LogIndex.Zero));
+        (_isFetching, _currentFetch) = (true, (request.From, LogIndex.Zero));
         if (context.Machine.Receive(++_fetchId) is { } sink)
-            context.Transport.FetchSnapshot(context.Options.Group, order with { From = ChooseSource(order) }, sink);
+            context.Transport.FetchSnapshot(context.Options.Group, request with { From = ChooseSource(request) }, sink);
         else
             OnFetchFailed("the state machine does not support snapshots, and the log no longer has the entries that it needs");
     }
@@ -67,12 +67,12 @@ internal sealed class SnapshotInstaller(DriverContext context)
         switch (input)
         {
             case StateProgressedInput progressed:
-                _fetching.Through = progressed.Through;
+                _currentFetch.Through = progressed.LastIncludedIndex;
                 _core.SnapshotProgressed(progressed.Bytes);
                 break;
             case StateFetchedInput fetched when _core.ShouldInstallSnapshot(fetched.Description.Position):
                 _isFetching = false;
-                Begin(fetched.Description.Position, fetched.Description.Configuration, hasState: true);
+                BeginInstall(fetched.Description.Position, fetched.Description.Configuration, hasState: true);
                 break;
             case StateFailedInput failed:
                 OnFetchFailed(failed.Reason);
@@ -85,23 +85,23 @@ internal sealed class SnapshotInstaller(DriverContext context)
 
     public void OnInstallRecorded()
     {
-        Invariant.Check(IsInstalling && !_isRecorded);
-        _isRecorded = true;
+        Invariant.Check(IsInstalling && !_isInstallRecorded);
+        _isInstallRecorded = true;
         context.Machine.Install(_position, _configuration.Format, _hasState);
     }
 
     public void OnMachineInstalled()
     {
-        Invariant.Check(_isRecorded);
-        _isRecorded = false;
+        Invariant.Check(_isInstallRecorded);
+        _isInstallRecorded = false;
         context.Log.EndInstall();
     }
 
     /// <summary>Resumes the core from the installed snapshot.</summary>
     /// <returns>The snapshot's position.</returns>
-    public LogPosition End()
+    public LogPosition CompleteInstall()
     {
-        Invariant.Check(IsInstalling && !_isRecorded);
+        Invariant.Check(IsInstalling && !_isInstallRecorded);
         (IsInstalling, _failures) = (false, 0);
         _core.SnapshotInstalled(_position, _configuration);
         context.Observer.Installed(_position);
@@ -115,7 +115,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
         _isFetching = false;
     }
 
-    private void Begin(LogPosition position, Configuration configuration, bool hasState)
+    private void BeginInstall(LogPosition position, Configuration configuration, bool hasState)
     {
         if (!_core.ShouldInstallSnapshot(position))
             return;
@@ -133,14 +133,14 @@ internal sealed class SnapshotInstaller(DriverContext context)
 
     // Rotates through the members after failures. Any member's snapshot is as good as the leader's, and one member may have undetected damage in its
     // file. A member with an empty log knows only the leader, so it takes the other members from the offer.
-    private NodeId ChooseSource(SnapshotOrder order)
+    private NodeId ChooseSource(SnapshotOrder request)
     {
-        Configuration offered = order.Configuration;
-        List<NodeId> sources = [order.From];
+        Configuration offered = request.Configuration;
+        List<NodeId> sources = [request.From];
         foreach (NodeId member in offered.Members())
         {
             bool hasState = !offered.IsWitness(member) && !offered.Joining.Contains(member);
-            if (hasState && member != order.From && member != context.Options.Self)
+            if (hasState && member != request.From && member != context.Options.Self)
                 sources.Add(member);
         }
         if (_failures > 0)

@@ -47,5 +47,5 @@ public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action
     /// <inheritdoc/>
     public void Abort(string reason) => answer(new StateFailedInput(fetch, reason));
 
-    private void Report(long bytes) => answer(new StateProgressedInput(fetch, bytes) { Through = _description!.Position.Index });
+    private void Report(long bytes) => answer(new StateProgressedInput(fetch, bytes) { LastIncludedIndex = _description!.Position.Index });
 }

@@ -33,7 +33,7 @@ internal sealed class CheckpointFileWriter : CheckpointStream
         Span<byte> checksum = stackalloc byte[CheckpointHeader.ChecksumBytes];
         BinaryPrimitives.WriteUInt32LittleEndian(checksum, Crc32C.Compute(writer._checksum, writer._buffer.AsSpan(0, writer._buffered)));
         writer.Write(checksum);
-        writer.Transfer();
+        writer.FillOrFlushBuffer();
         file.Flush();
         return writer._offset;
     }
@@ -45,7 +45,7 @@ internal sealed class CheckpointFileWriter : CheckpointStream
         while (!buffer.IsEmpty)
         {
             if (_buffered == BufferBytes)
-                Transfer();
+                FillOrFlushBuffer();
             int count = Math.Min(buffer.Length, BufferBytes - _buffered);
             buffer[..count].CopyTo(_buffer.AsSpan(_buffered));
             _buffered += count;
@@ -53,7 +53,7 @@ internal sealed class CheckpointFileWriter : CheckpointStream
         }
     }
 
-    protected override void TransferBuffer()
+    protected override void FillOrFlushBufferCore()
     {
         _file.Write(_offset, _buffer.AsSpan(0, _buffered));
         _checksum = Crc32C.Compute(_checksum, _buffer.AsSpan(0, _buffered));

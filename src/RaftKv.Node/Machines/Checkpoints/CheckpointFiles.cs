@@ -10,9 +10,9 @@ namespace RaftKv.Node;
 /// </summary>
 internal sealed class CheckpointFiles
 {
-    private const string Name = "checkpoint";
-    private const string WrittenName = "checkpoint.new";
-    private const string ReceivedName = "checkpoint.received";
+    private const string FileName = "checkpoint";
+    private const string WriteTempFileName = "checkpoint.new";
+    private const string ReceiveTempFileName = "checkpoint.received";
 
     private readonly Action<CheckpointReader> _load;
     private volatile bool _isIntact;
@@ -23,27 +23,27 @@ internal sealed class CheckpointFiles
     public CheckpointFiles(IStorageDirectory directory, Action<CheckpointReader> load)
     {
         (Directory, _load) = (directory, load);
-        Delete(WrittenName);
-        Delete(ReceivedName);
-        if (!directory.Exists(Name))
+        Delete(WriteTempFileName);
+        Delete(ReceiveTempFileName);
+        if (!directory.Exists(FileName))
             return;
         // A killed process may have left the rename unflushed, and the log is about to be released up to this checkpoint.
         directory.Flush();
-        using IStorageFile file = directory.Open(Name);
+        using IStorageFile file = directory.Open(FileName);
         CheckpointReader.Verify(file);
-        (Durable, Bytes, _isIntact) = (Load(file), file.Length, true);
+        (DurablePosition, SizeBytes, _isIntact) = (Load(file), file.Length, true);
     }
 
     public IStorageDirectory Directory { get; }
 
     /// <summary>The last command that the checkpoint includes.</summary>
-    public LogPosition Durable { get; private set; }
+    public LogPosition DurablePosition { get; private set; }
 
     /// <summary>The checkpoint's size.</summary>
-    public long Bytes { get; private set; }
+    public long SizeBytes { get; private set; }
 
     /// <summary>Whether there is a checkpoint, and no transfer has failed to read it.</summary>
-    public bool IsIntact => _isIntact && Directory.Exists(Name);
+    public bool IsIntact => _isIntact && Directory.Exists(FileName);
 
     /// <exception cref="StorageFullException">The disk is full. The previous checkpoint is intact.</exception>
     public void Write(CheckpointHeader header, Action<Stream> save)
@@ -51,19 +51,19 @@ internal sealed class CheckpointFiles
         long bytes;
         try
         {
-            using IStorageFile file = TemporaryFile.Create(Directory, WrittenName);
+            using IStorageFile file = TemporaryFile.Create(Directory, WriteTempFileName);
             bytes = CheckpointFileWriter.Write(file, header, save);
         }
         catch (StorageFullException)
         {
             // The log needs the space.
-            Delete(WrittenName);
+            Delete(WriteTempFileName);
             throw;
         }
-        Commit(WrittenName, header.Position, bytes);
+        Commit(WriteTempFileName, header.Position, bytes);
     }
 
-    public IMachineSnapshot OpenSnapshot() => new Snapshot(this, Directory.Open(Name), Durable, Bytes);
+    public IMachineSnapshot OpenSnapshot() => new Snapshot(this, Directory.Open(FileName), DurablePosition, SizeBytes);
 
     public IMachineReceiver BeginReceive() => new Receiver(this);
 
@@ -76,8 +76,8 @@ internal sealed class CheckpointFiles
 
     private void Commit(string temporary, LogPosition position, long bytes)
     {
-        TemporaryFile.Commit(Directory, temporary, Name, replaces: true);
-        (Durable, Bytes, _isIntact) = (position, bytes, true);
+        TemporaryFile.Commit(Directory, temporary, FileName, overwrite: true);
+        (DurablePosition, SizeBytes, _isIntact) = (position, bytes, true);
     }
 
     private void Delete(string name)
@@ -98,16 +98,16 @@ internal sealed class CheckpointFiles
 
         public int Read(long offset, Span<byte> destination)
         {
-            Span<byte> piece = destination[..(int)Math.Min(destination.Length, length - offset)];
+            Span<byte> chunk = destination[..(int)Math.Min(destination.Length, length - offset)];
             try
             {
-                file.ReadExactly(offset, piece);
-                long end = Math.Min(offset + piece.Length, length - CheckpointHeader.ChecksumBytes);
+                file.ReadExactly(offset, chunk);
+                long end = Math.Min(offset + chunk.Length, length - CheckpointHeader.ChecksumBytes);
                 if (end > _verifiedBytes)
-                    (_checksum, _verifiedBytes) = (Crc32C.Compute(_checksum, piece[(int)(_verifiedBytes - offset)..(int)(end - offset)]), end);
-                if (offset + piece.Length == length)
+                    (_checksum, _verifiedBytes) = (Crc32C.Compute(_checksum, chunk[(int)(_verifiedBytes - offset)..(int)(end - offset)]), end);
+                if (offset + chunk.Length == length)
                     CheckpointReader.RequireChecksum(file, _checksum);
-                return piece.Length;
+                return chunk.Length;
             }
             catch (StorageException)
             {
@@ -126,7 +126,7 @@ internal sealed class CheckpointFiles
         public void Begin(long? length)
         {
             Dispose();
-            _file = TemporaryFile.Create(files.Directory, ReceivedName);
+            _file = TemporaryFile.Create(files.Directory, ReceiveTempFileName);
         }
 
         public void Write(long offset, ReadOnlySpan<byte> bytes) => _file!.Write(offset, bytes);
@@ -142,7 +142,7 @@ internal sealed class CheckpointFiles
         {
             (LogPosition position, long bytes) = (files.Load(_file!), _file!.Length);
             Dispose();
-            files.Commit(ReceivedName, position, bytes);
+            files.Commit(ReceiveTempFileName, position, bytes);
         }
 
         public void Dispose()

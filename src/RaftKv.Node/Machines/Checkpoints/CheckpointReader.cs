@@ -20,7 +20,7 @@ internal sealed class CheckpointReader : CheckpointStream
         (_file, _end) = (file, file.Length - CheckpointHeader.ChecksumBytes);
         if (_end < CheckpointHeader.Bytes)
             throw new StorageCorruptException(file.Name, file.Length, "the checkpoint is truncated");
-        Transfer();
+        FillOrFlushBuffer();
         Header = CheckpointHeader.Read(_unread.Span) ?? throw new StorageCorruptException(file.Name, 0, "the checkpoint's header is damaged");
         _unread = _unread[CheckpointHeader.Bytes..];
     }
@@ -52,7 +52,7 @@ internal sealed class CheckpointReader : CheckpointStream
     public void Verify()
     {
         while (_offset < _end)
-            Transfer();
+            FillOrFlushBuffer();
         RequireChecksum(_file, _checksum);
         if (Header.Version != CheckpointHeader.CurrentVersion)
             throw new StorageIoException($"The checkpoint {_file.Name} has version {Header.Version}, which needs a later version of RaftKv.");
@@ -71,7 +71,7 @@ internal sealed class CheckpointReader : CheckpointStream
         while (total < buffer.Length && (!_unread.IsEmpty || _offset < _end))
         {
             if (_unread.IsEmpty)
-                Transfer();
+                FillOrFlushBuffer();
             int count = Math.Min(buffer.Length - total, _unread.Length);
             _unread.Span[..count].CopyTo(buffer[total..]);
             _unread = _unread[count..];
@@ -80,7 +80,7 @@ internal sealed class CheckpointReader : CheckpointStream
         return total;
     }
 
-    protected override void TransferBuffer()
+    protected override void FillOrFlushBufferCore()
     {
         Memory<byte> piece = _buffer.AsMemory(0, (int)Math.Min(BufferBytes, _end - _offset));
         _file.ReadExactly(_offset, piece.Span);

@@ -45,12 +45,12 @@ internal abstract class CheckpointStream : Stream
     public void ThrowIfFailed() => _failure?.Throw();
 
     /// <summary>Fills or empties the buffer.</summary>
-    protected void Transfer()
+    protected void FillOrFlushBuffer()
     {
         ThrowIfFailed();
         try
         {
-            TransferBuffer();
+            FillOrFlushBufferCore();
         }
         catch (Exception failure)
         {
@@ -59,5 +59,5 @@ internal abstract class CheckpointStream : Stream
         }
     }
 
-    protected abstract void TransferBuffer();
+    protected abstract void FillOrFlushBufferCore();
 }

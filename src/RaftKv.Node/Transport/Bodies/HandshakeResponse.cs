@@ -8,30 +8,30 @@ namespace RaftKv.Node.Transport;
 /// <param name="Formats">The log formats that the acceptor's build supports.</param>
 /// <param name="IdentityInfo">The acceptor's statement about its process and its directory, or null if its build sends none.</param>
 /// <remarks>
-/// <c>version: 1 byte, features: 1 byte, formats: 8 bytes</c> (<see cref="FormatsField"/>), then the <see cref="MemberIdentityInfo"/>. Earlier builds
-/// omit one or both of the last two. Trailing bytes are ignored, so that later versions can append fields.
+/// <c>version: 1 byte, features: 1 byte, formats: 8 bytes</c> (<see cref="LogFormatRangeCodec"/>), then the <see cref="MemberIdentityInfo"/>. Earlier
+/// builds omit one or both of the last two. Trailing bytes are ignored, so that later versions can append fields.
 /// </remarks>
 internal readonly record struct HandshakeResponse(byte Version, byte Features, LogFormatRange Formats, MemberIdentityInfo? IdentityInfo = null)
 {
-    private const int BodyBytes = 2;
+    private const int FixedBytes = 2;
 
     public byte[] Encode()
     {
-        byte[] body = new byte[BodyBytes + FormatsField.Bytes + MemberIdentityInfo.BytesOf(IdentityInfo)];
+        byte[] body = new byte[FixedBytes + LogFormatRangeCodec.EncodedBytes + MemberIdentityInfo.EncodedSize(IdentityInfo)];
         (body[0], body[1]) = (Version, Features);
-        FormatsField.Write(body.AsSpan(BodyBytes), Formats);
-        MemberIdentityInfo.Write(body.AsSpan(BodyBytes + FormatsField.Bytes), IdentityInfo);
+        LogFormatRangeCodec.Write(body.AsSpan(FixedBytes), Formats);
+        MemberIdentityInfo.Write(body.AsSpan(FixedBytes + LogFormatRangeCodec.EncodedBytes), IdentityInfo);
         return body;
     }
 
     /// <summary>Returns null if the body is malformed or has a version that this node does not support.</summary>
     public static HandshakeResponse? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < BodyBytes || body[0] is < WireFormat.VersionMin or > WireFormat.VersionMax)
+        if (body.Length < FixedBytes || body[0] is < WireFormat.VersionMin or > WireFormat.VersionMax)
             return null;
-        ReadOnlySpan<byte> rest = body[BodyBytes..];
-        return FormatsField.Read(rest) is { } formats
-            && MemberIdentityInfo.TryRead(rest.IsEmpty ? rest : rest[FormatsField.Bytes..], out MemberIdentityInfo? info)
+        ReadOnlySpan<byte> rest = body[FixedBytes..];
+        return LogFormatRangeCodec.Read(rest) is { } formats
+            && MemberIdentityInfo.TryRead(rest.IsEmpty ? rest : rest[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? info)
                 ? new HandshakeResponse(body[0], body[1], formats, info)
                 : null;
     }

@@ -7,10 +7,10 @@ namespace RaftKv.Node.Transport;
 /// Identifies a member's process and the clusters that its directory belongs to. It follows the formats in the hello and the welcome. Earlier builds
 /// omit it.
 /// </summary>
-/// <param name="RunId">A random, nonzero number for each process. It distinguishes two processes that use the same member ID.</param>
+/// <param name="ProcessInstanceId">A random, nonzero number for each process. It distinguishes two processes that use the same member ID.</param>
 /// <param name="Groups">The groups for which the directory has committed data, at most <see cref="GroupsMax"/>.</param>
 /// <remarks><code>run: 8 bytes, how many groups: 1 byte, for each group, identity and disk: 8 bytes each. Little-endian.</code></remarks>
-internal sealed record MemberIdentityInfo(long RunId, IReadOnlyList<GroupIdentityInfo> Groups)
+internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<GroupIdentityInfo> Groups)
 {
     /// <summary>The most groups that fit in a hello. That is enough, because one common group reveals a directory from another cluster.</summary>
     public const int GroupsMax = 24;
@@ -19,22 +19,22 @@ internal sealed record MemberIdentityInfo(long RunId, IReadOnlyList<GroupIdentit
     private const int GroupBytes = 3 * sizeof(long);
 
     /// <summary>Adds a frame with an updated statement.</summary>
-    public static void Add(FrameBuffer frames, MemberIdentityInfo info)
+    public static void AddFrame(FrameBuffer frames, MemberIdentityInfo info)
     {
         frames.Begin();
-        int length = BytesOf(info);
+        int length = EncodedSize(info);
         Write(frames.GetSpan(length), info);
         frames.Advance(length);
-        frames.End(FrameKind.Statement);
+        frames.End(FrameKind.IdentityUpdate);
     }
 
-    public static int BytesOf(MemberIdentityInfo? info) => info is null ? 0 : FixedBytes + info.Groups.Count * GroupBytes;
+    public static int EncodedSize(MemberIdentityInfo? info) => info is null ? 0 : FixedBytes + info.Groups.Count * GroupBytes;
 
     public static void Write(Span<byte> destination, MemberIdentityInfo? info)
     {
         if (info is null)
             return;
-        BinaryPrimitives.WriteInt64LittleEndian(destination, info.RunId);
+        BinaryPrimitives.WriteInt64LittleEndian(destination, info.ProcessInstanceId);
         destination[sizeof(long)] = checked((byte)info.Groups.Count);
         destination = destination[FixedBytes..];
         foreach (GroupIdentityInfo group in info.Groups)

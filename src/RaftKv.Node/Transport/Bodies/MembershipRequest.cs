@@ -20,15 +20,17 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
     private const int FixedBytes = 26;
 
     /// <summary>Encodes the body.</summary>
-    /// <param name="supportsChecks">Whether the peer supports the leader's quorum and catch-up checks. If not, it is sent the plain change.</param>
-    public byte[] Encode(bool supportsChecks = true)
+    /// <param name="supportsSafetyChecks">
+    /// Whether the peer supports the leader's quorum and catch-up checks. If not, it is sent the plain change.
+    /// </param>
+    public byte[] Encode(bool supportsSafetyChecks = true)
     {
         string address = Change.Address ?? "";
         byte[] body = new byte[FixedBytes + address.Length];
         BinaryPrimitives.WriteInt64LittleEndian(body, Group.Value);
-        body[8] = supportsChecks ? Change.CheckedWireKind : (byte)Change.Kind;
+        body[8] = supportsSafetyChecks ? Change.WireKindWithFlags : (byte)Change.Kind;
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(9), Change.Node.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(17), Change.Replaced.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(17), Change.ReplacedNode.Value);
         body[25] = (byte)address.Length;
         Encoding.ASCII.GetBytes(address, body.AsSpan(FixedBytes));
         return body;
@@ -43,7 +45,7 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
         NodeId node = new(BinaryPrimitives.ReadInt64LittleEndian(body[9..]));
         NodeId replaced = new(BinaryPrimitives.ReadInt64LittleEndian(body[17..]));
         string? address = body[25] == 0 ? null : Encoding.ASCII.GetString(body[FixedBytes..]);
-        MembershipChange? change = MembershipChange.Read(body[8], node, address, replaced);
+        MembershipChange? change = MembershipChange.FromWire(body[8], node, address, replaced);
         return group < 0 || change is null ? null : new MembershipRequest(new GroupId(group), change);
     }
 }

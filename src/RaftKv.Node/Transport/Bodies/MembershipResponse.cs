@@ -4,45 +4,45 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The body of <see cref="FrameKind.MembershipAnswer"/>: the outcome of a request, and the leader.</summary>
-/// <param name="Verdict">The outcome.</param>
+/// <summary>The body of <see cref="FrameKind.MembershipResponse"/>: the outcome of a request, and the leader.</summary>
+/// <param name="Status">The outcome.</param>
 /// <param name="Leader">The leader that the responding member knows, if any.</param>
 /// <param name="LeaderAddress">The leader's address, or empty if unknown.</param>
 /// <param name="Reason">Why the request failed, or empty on success.</param>
 /// <remarks>
 /// <code>verdict: 1, leader or 0: 8, length of its address: 1, the address in ASCII, the reason in UTF-8 to the end</code>
 /// </remarks>
-internal sealed record MembershipResponse(MembershipVerdict Verdict, NodeId Leader, string LeaderAddress, string Reason)
+internal sealed record MembershipResponse(MembershipResponseStatus Status, NodeId Leader, string LeaderAddress, string Reason)
 {
     public const int BytesMax = 4096;
 
     private const int FixedBytes = 10;
 
     /// <summary>Encodes the body.</summary>
-    /// <param name="supportsChecks">
+    /// <param name="supportsSafetyChecks">
     /// Whether the peer knows the verdicts of the leader's quorum and catch-up checks. If not, they are sent as Refused.
     /// </param>
-    public byte[] Encode(bool supportsChecks = true)
+    public byte[] Encode(bool supportsSafetyChecks = true)
     {
         byte[] reason = Encoding.UTF8.GetBytes(Reason);
-        int reasonAt = FixedBytes + LeaderAddress.Length;
-        byte[] body = new byte[Math.Min(BytesMax, reasonAt + reason.Length)];
-        body[0] = (byte)(supportsChecks || Verdict < MembershipVerdict.Unhealthy ? Verdict : MembershipVerdict.Refused);
+        int reasonOffset = FixedBytes + LeaderAddress.Length;
+        byte[] body = new byte[Math.Min(BytesMax, reasonOffset + reason.Length)];
+        body[0] = (byte)(supportsSafetyChecks || Status < MembershipResponseStatus.Unhealthy ? Status : MembershipResponseStatus.Refused);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(1), Leader.Value);
         body[9] = (byte)LeaderAddress.Length;
         Encoding.ASCII.GetBytes(LeaderAddress, body.AsSpan(FixedBytes));
-        reason.AsSpan(0, body.Length - reasonAt).CopyTo(body.AsSpan(reasonAt));
+        reason.AsSpan(0, body.Length - reasonOffset).CopyTo(body.AsSpan(reasonOffset));
         return body;
     }
 
     /// <summary>Returns null if the body is malformed.</summary>
     public static MembershipResponse? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < FixedBytes || body.Length < FixedBytes + body[9] || !Enum.IsDefined((MembershipVerdict)body[0]))
+        if (body.Length < FixedBytes || body.Length < FixedBytes + body[9] || !Enum.IsDefined((MembershipResponseStatus)body[0]))
             return null;
         long leader = BinaryPrimitives.ReadInt64LittleEndian(body[1..]);
         return leader < 0 ? null : new MembershipResponse(
-            (MembershipVerdict)body[0],
+            (MembershipResponseStatus)body[0],
             new NodeId(leader),
             Encoding.ASCII.GetString(body.Slice(FixedBytes, body[9])),
             Encoding.UTF8.GetString(body[(FixedBytes + body[9])..]));

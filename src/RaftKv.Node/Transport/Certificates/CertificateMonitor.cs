@@ -9,26 +9,27 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal sealed class CertificateMonitor
 {
-    /// <summary>How often the owner calls <see cref="Check"/>.</summary>
+    /// <summary>How often the owner calls <see cref="CloseUntrustedConnections"/>.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<VerifiedChain, Action<string>> _open = [];
+    private readonly ConcurrentDictionary<VerifiedChain, Action<string>> _closeActions = [];
 
     /// <summary>Starts to monitor a connection.</summary>
     /// <param name="verified">Why its peer was trusted.</param>
     /// <param name="close">Closes the connection with a reason. It is called at most once, on any thread.</param>
-    public void Add(VerifiedChain verified, Action<string> close) => _open[verified] = close;
+    public void Add(VerifiedChain verified, Action<string> close) => _closeActions[verified] = close;
 
-    public void Remove(VerifiedChain verified) => _open.TryRemove(verified, out _);
+    public void Remove(VerifiedChain verified) => _closeActions.TryRemove(verified, out _);
 
     /// <summary>Closes the connections that the current settings no longer admit.</summary>
-    /// <param name="accepting">The certificates that are trusted for incoming connections.</param>
-    /// <param name="dialing">The certificates that are trusted for outgoing connections.</param>
+    /// <param name="inboundRoots">The certificates that are trusted for incoming connections.</param>
+    /// <param name="outboundRoots">The certificates that are trusted for outgoing connections.</param>
     /// <param name="policy">Knows the revoked certificates.</param>
-    public void Check(X509Certificate2Collection accepting, X509Certificate2Collection dialing, TlsPolicy policy)
+    public void CloseUntrustedConnections(X509Certificate2Collection inboundRoots, X509Certificate2Collection outboundRoots, TlsPolicy policy)
     {
-        VerifiedChain[] open = [.. _open.Keys];
-        foreach (VerifiedChain verified in open.Where(item => item.Anchor is { } anchor && !Contains(item.WasDialed ? dialing : accepting, anchor)))
+        VerifiedChain[] open = [.. _closeActions.Keys];
+        foreach (VerifiedChain verified in open.Where(
+            item => item.TrustAnchor is { } anchor && !Contains(item.IsOutbound ? outboundRoots : inboundRoots, anchor)))
             Close(verified, "its certificate authority is no longer trusted");
         // This comes last, because it throws if the revocation list is unreadable.
         foreach (string serial in policy.FindRevoked?.Invoke(open.SelectMany(static item => item.Serials).Distinct()) ?? [])
@@ -40,7 +41,7 @@ internal sealed class CertificateMonitor
 
     private void Close(VerifiedChain verified, string reason)
     {
-        if (_open.TryRemove(verified, out Action<string>? close))
+        if (_closeActions.TryRemove(verified, out Action<string>? close))
             close(reason);
     }
 
@@ -50,10 +51,10 @@ internal sealed class CertificateMonitor
     /// <summary>What the verification of one connection relied on. It copies from the chain, which is disposed of after the handshake.</summary>
     internal sealed class VerifiedChain(X509Chain chain, bool wasDialed, bool needsAnchor)
     {
-        public bool WasDialed => wasDialed;
+        public bool IsOutbound => wasDialed;
 
         /// <summary>The trusted certificate at which the chain was accepted, or null if any issuer is accepted.</summary>
-        public byte[]? Anchor { get; } = chain.ChainElements.Select(static element => element.Certificate.RawData)
+        public byte[]? TrustAnchor { get; } = chain.ChainElements.Select(static element => element.Certificate.RawData)
             .FirstOrDefault(certificate => needsAnchor && Contains(chain.ChainPolicy.CustomTrustStore, certificate));
 
         /// <summary>The serial numbers that a revocation list can contain: those of all certificates except the root.</summary>

@@ -37,8 +37,8 @@ public sealed class PemCertificateSource : ICertificateSource
         (_certificatePath, _keyPath, _rootsPath) = (certificatePath, keyPath, rootsPath);
         _time = time ?? TimeProvider.System;
         _logger = logger ?? NullLogger.Instance;
-        if ((SecretFile.FindError("The certificate file", certificatePath) ?? SecretFile.FindError("The key file", keyPath)
-            ?? SecretFile.FindError("The file of trusted roots", rootsPath)) is { } error)
+        if ((SecretFileValidator.FindError("The certificate file", certificatePath) ?? SecretFileValidator.FindError("The key file", keyPath)
+            ?? SecretFileValidator.FindError("The file of trusted roots", rootsPath)) is { } error)
         {
             throw new RaftKvException(error, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         }
@@ -49,7 +49,7 @@ public sealed class PemCertificateSource : ICertificateSource
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new RaftKvException(Failure(e), WriteOutcome.NotApplied, null, e) { Error = RaftKvError.InvalidOptions };
+            throw new RaftKvException(DescribeFailure(e), WriteOutcome.NotApplied, null, e) { Error = RaftKvError.InvalidOptions };
         }
         _checkedAt = _time.GetTimestamp();
     }
@@ -83,32 +83,33 @@ public sealed class PemCertificateSource : ICertificateSource
                 if (fingerprint != _fingerprint)
                 {
                     (_current, _fingerprint) = (Read(), fingerprint);
-                    NodeLog.CertificatesReloaded(_logger, _certificatePath, CertificateChecks.Summarize(_current.Certificate, _current.TrustedRoots));
+                    NodeLog.CertificatesReloaded(
+                        _logger, _certificatePath, CertificateUtilities.Summarize(_current.Certificate, _current.TrustedRoots));
                 }
                 _failure = null;
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
             {
                 if (_failure != e.Message)
-                    NodeLog.CertificatesKept(_logger, Failure(e));
+                    NodeLog.CertificatesKept(_logger, DescribeFailure(e));
                 _failure = e.Message;
             }
             return _current;
         }
     }
 
-    private string Fingerprint() => CertificateChecks.Fingerprint(_certificatePath, _keyPath, _rootsPath);
+    private string Fingerprint() => CertificateUtilities.HashFiles(_certificatePath, _keyPath, _rootsPath);
 
     private TransportCertificates Read()
     {
-        (X509Certificate2 certificate, X509Certificate2Collection intermediates) = CertificateChecks.ReadWithKey(_certificatePath, _keyPath);
-        return CreateCertificates(certificate, intermediates, CertificateChecks.ReadRoots(_rootsPath));
+        (X509Certificate2 certificate, X509Certificate2Collection intermediates) = CertificateUtilities.ReadWithKey(_certificatePath, _keyPath);
+        return CreateCertificates(certificate, intermediates, CertificateUtilities.ReadRoots(_rootsPath));
     }
 
     private TransportCertificates CreateCertificates(
         X509Certificate2 certificate, X509Certificate2Collection intermediates, X509Certificate2Collection roots) =>
         new() { Certificate = certificate, Intermediates = intermediates, TrustedRoots = roots, AcceptsUnnamed = _acceptsUnnamed };
 
-    private string Failure(Exception error) =>
+    private string DescribeFailure(Exception error) =>
         $"The certificates in {_certificatePath}, {_keyPath} and {_rootsPath} cannot be used: {error.Message}";
 }

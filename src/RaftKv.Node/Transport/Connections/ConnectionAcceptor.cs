@@ -10,7 +10,8 @@ namespace RaftKv.Node.Transport;
 /// the node.
 /// </summary>
 internal sealed class ConnectionAcceptor(
-    TcpTransportOptions options, WorkerPool threads, ITransportReceiver receiver, IConnectionServer server, DuplicateMemberCheck duplicateCheck,
+    TcpTransportOptions options, WorkerPool threads, ITransportReceiver receiver, IInboundConnectionHandler server,
+    DuplicateMemberDetector duplicateCheck,
     Func<NodeId, bool> isPeer)
 {
     /// <summary>How many connections may wait to be accepted.</summary>
@@ -18,12 +19,12 @@ internal sealed class ConnectionAcceptor(
 
     private const string RemovedReason = "it is no longer a member";
 
-    private static readonly TimeSpan AcceptPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan AcceptRetryDelay = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.5);
 
-    private readonly WireFormat _handshake = WireFormat.OfHandshake(options.ClusterId);
+    private readonly WireFormat _handshakeFormat = WireFormat.ForHandshake(options.ClusterId);
     private readonly TlsHandshake _tls = new(options);
-    private readonly SecretHandshake _secret = new(options);
+    private readonly SharedSecretHandshake _secretHandshake = new(options);
     private readonly Lock _lock = new();
 
     // Connections that have not completed the handshake, oldest first. Beyond HalfOpenMax the oldest is closed, so a flood of them cannot keep a
@@ -41,10 +42,10 @@ internal sealed class ConnectionAcceptor(
         {
             try
             {
-                if (options.Connections is { } provider)
+                if (options.ConnectionProvider is { } provider)
                 {
-                    PeerConnection provided = ProvidedConnections.Accept(provider, stopping);
-                    Admit(provided, provided.LocalAddress ?? new IPEndPoint(IPAddress.Any, 0), stopping);
+                    PeerConnection provided = ConnectionProviderAdapter.Accept(provider, stopping);
+                    StartHandshake(provided, provided.LocalAddress ?? new IPEndPoint(IPAddress.Any, 0), stopping);
                     continue;
                 }
                 // Closing a socket does not interrupt an accept on every system, so wait with a timeout.
@@ -59,8 +60,8 @@ internal sealed class ConnectionAcceptor(
                     return;
                 // Either one connection failed before it was accepted, or the process is out of file descriptors. In the second case, retrying
                 // without a pause would spin.
-                options.Journal.AcceptFailed(e.Message);
-                Pause.For(AcceptPause, options.Clock, stopping);
+                options.ConnectionLog.AcceptFailed(e.Message);
+                InterruptibleDelay.Wait(AcceptRetryDelay, options.Clock, stopping);
             }
         }
     }
@@ -74,7 +75,7 @@ internal sealed class ConnectionAcceptor(
             {
                 if (!isPeer(peer))
                     connection.Close(RemovedReason);
-                else if (options.Register?.FindClusterMismatch(peer, connection.PeerIdentity) is { } mismatch)
+                else if (options.IdentityTracker?.FindClusterMismatch(peer, connection.PeerIdentity) is { } mismatch)
                     connection.Close(mismatch);
             }
         }
@@ -102,7 +103,7 @@ internal sealed class ConnectionAcceptor(
         try
         {
             socket = listener.Accept();
-            Admit(PeerConnection.FromSocket(socket, options.Port), listener.LocalEndPoint!, stopping);
+            StartHandshake(PeerConnection.FromSocket(socket, options.Port), listener.LocalEndPoint!, stopping);
         }
         catch (ArgumentException e) when (e.ParamName == "socketAddress")
         {
@@ -117,7 +118,7 @@ internal sealed class ConnectionAcceptor(
     }
 
     // Counts the connection as half open before it gets a thread. Otherwise a flood could use any number of descriptors while the threads start.
-    private void Admit(PeerConnection connection, EndPoint listener, CancellationToken stopping)
+    private void StartHandshake(PeerConnection connection, EndPoint listener, CancellationToken stopping)
     {
         LinkedListNode<PeerConnection> entry = AddHalfOpen(connection);
         threads.Add(() => Serve(entry, listener, stopping));
@@ -127,23 +128,23 @@ internal sealed class ConnectionAcceptor(
     {
         PeerConnection connection = entry.Value;
         string remote = connection.Remote?.ToString() ?? "an unknown address";
-        string refused;
+        string refusal;
         try
         {
-            using CancellationTokenRegistration end =
+            using CancellationTokenRegistration cancelRegistration =
                 stopping.UnsafeRegister(static state => ((PeerConnection)state!).Close("this member is stopping"), connection);
-            refused = Serve(connection, ReadHello(entry, listener), remote, stopping);
+            refusal = Serve(connection, ReadHello(entry, listener), remote, stopping);
         }
         catch (Exception e)
         {
             // Usually a network or peer failure. A bug ends only this connection, not the process.
-            refused = connection.CloseReason ?? e.Message;
+            refusal = connection.CloseReason ?? e.Message;
         }
         try
         {
-            if (stopping.IsCancellationRequested || refused.Length == 0)
+            if (stopping.IsCancellationRequested || refusal.Length == 0)
                 return;
-            options.Journal.ConnectionRefused(remote, refused);
+            options.ConnectionLog.ConnectionRefused(remote, refusal);
             receiver.ConnectionRefused();
         }
         finally
@@ -155,7 +156,7 @@ internal sealed class ConnectionAcceptor(
     // A refused connection counts as half open while it lingers, so that the number of refused connections is bounded too.
     private void Close(PeerConnection connection)
     {
-        if (connection.HasRefused)
+        if (connection.HasSentRefusal)
         {
             LinkedListNode<PeerConnection> entry = AddHalfOpen(connection);
             connection.Linger();
@@ -166,23 +167,23 @@ internal sealed class ConnectionAcceptor(
     }
 
     // Returns why the connection was rejected, or an empty string if it ended normally.
-    private string Serve(PeerConnection connection, (Handshake?, Refusal?) received, string remote, CancellationToken stopping)
+    private string Serve(PeerConnection connection, (HandshakeRequest?, HandshakeRefusal?) received, string remote, CancellationToken stopping)
     {
-        (Handshake? hello, Refusal? refused) = received;
-        if (connection.HasPlainProof && hello?.Purpose != ConnectionPurpose.Operator)
-            options.LegacyProofPolicy.LegacyMemberSeen();
+        (HandshakeRequest? hello, HandshakeRefusal? refusal) = received;
+        if (connection.UsedLegacySecretProof && hello?.Purpose != ConnectionPurpose.Operator)
+            options.LegacyAuthentication.OnLegacyMemberSeen();
         string? nameError = hello is null
             ? null
-            : TlsHandshake.ValidateNames(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
-        refused ??= Refusal.Of(nameError) ?? HelloReader.Validate(hello!, options, isPeer);
-        refused ??= duplicateCheck.Check(hello!, remote, stopping);
+            : TlsHandshake.ValidateCertificateUris(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
+        refusal ??= HandshakeRefusal.Of(nameError) ?? HelloReader.Validate(hello!, options, isPeer);
+        refusal ??= duplicateCheck.Check(hello!, remote, stopping);
         if (connection.CanSend)
-            Respond(connection, hello, refused);
+            Respond(connection, hello, refusal);
         if (hello is not null && nameError is null && HelloReader.AddressOfUnknownPeer(hello, options, isPeer) is { } address)
             receiver.Knocked(hello.From, address);
         // With Peers, a joining replica is normally rejected at first, so that is not logged. If it stays rejected, it logs that itself.
-        if (refused is not null)
-            return options.Discovery is not null && refused.Code == RefusalCode.NotAPeer ? "" : refused.Text;
+        if (refusal is not null)
+            return options.DiscoveryHandler is not null && refusal.Code == RefusalCode.NotAPeer ? "" : refusal.Text;
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {
@@ -192,7 +193,7 @@ internal sealed class ConnectionAcceptor(
         // These dialers may not be members, so their connections are not tracked as established.
         if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator)
             return server.Serve(connection, hello.Purpose, peer, remote, stopping);
-        Establish(peer, hello.Purpose, connection);
+        RegisterEstablished(peer, hello.Purpose, connection);
         try
         {
             return server.Serve(connection, hello.Purpose, peer, remote, stopping);
@@ -204,18 +205,18 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private (Handshake? Hello, Refusal? Refused) ReadHello(LinkedListNode<PeerConnection> entry, EndPoint listener)
+    private (HandshakeRequest? Hello, HandshakeRefusal? Refused) ReadHello(LinkedListNode<PeerConnection> entry, EndPoint listener)
     {
         PeerConnection connection = entry.Value;
         try
         {
             using ConnectionDeadline deadline = new(options.Clock, connection, options.HandshakeTimeout, "it did not complete the handshake in time");
             deadline.Start();
-            if (_tls.Accept(connection, listener) is { } insecure)
-                return (null, insecure);
-            if (_secret.Accept(connection) is { } refused)
-                return (null, refused);
-            return HelloReader.Read(connection, _handshake);
+            if (_tls.Accept(connection, listener) is { } tlsRefusal)
+                return (null, tlsRefusal);
+            if (_secretHandshake.Accept(connection) is { } refusal)
+                return (null, refusal);
+            return HelloReader.Read(connection, _handshakeFormat);
         }
         finally
         {
@@ -232,28 +233,28 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private void Respond(PeerConnection connection, Handshake? hello, Refusal? refused)
+    private void Respond(PeerConnection connection, HandshakeRequest? hello, HandshakeRefusal? refusal)
     {
         // Respond in the other cluster's frame format, so that the dialer can read it. An empty member of that cluster then does not bootstrap,
         // because this member may be that cluster's survivor, recovered under a new name.
-        if (refused?.Code == RefusalCode.WrongCluster && options.Register?.ExistingClusterNotice is { } clusterNotice
-            && HelloReader.FormatOfForeignPeer(connection, _handshake, options.Self) is { } peerFormat)
+        if (refusal?.Code == RefusalCode.WrongCluster && options.IdentityTracker?.ExistingClusterMessage is { } existingClusterMessage
+            && HelloReader.FormatOfForeignPeer(connection, _handshakeFormat, options.Self) is { } peerFormat)
         {
-            Refusal.Send(connection, peerFormat, $"{refused.Text}: {clusterNotice}", RefusalCode.HasCluster);
+            HandshakeRefusal.Send(connection, peerFormat, $"{refusal.Text}: {existingClusterMessage}", RefusalCode.HasCluster);
             return;
         }
-        if (refused is not null)
+        if (refusal is not null)
         {
-            Refusal.Send(connection, _handshake, refused.Text, refused.Code);
+            HandshakeRefusal.Send(connection, _handshakeFormat, refusal.Text, refusal.Code);
             return;
         }
         HandshakeResponse welcome = new(
             Math.Min(hello!.VersionMax, WireFormat.VersionMax), (byte)(hello.Features & options.Features), options.Formats,
-            options.Register?.IdentityInfoFor(hello.From));
+            options.IdentityTracker?.IdentityInfoFor(hello.From));
         connection.PeerIdentity = hello.IdentityInfo;
-        connection.PeerHasLeaseReads = (hello.Features & WireFormat.LeaseReads) != 0;
-        connection.Format = _handshake with { Version = welcome.Version, Features = welcome.Features };
-        FrameBuffer response = new(_handshake);
+        connection.PeerHasLeaseReads = (hello.Features & WireFormat.LeaseReadsFlag) != 0;
+        connection.Format = _handshakeFormat with { Version = welcome.Version, Features = welcome.Features };
+        FrameBuffer response = new(_handshakeFormat);
         response.Add(FrameKind.Welcome, welcome.Encode());
         connection.Send(response.Written.Span);
     }
@@ -271,7 +272,7 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private void Establish(NodeId peer, ConnectionPurpose purpose, PeerConnection connection)
+    private void RegisterEstablished(NodeId peer, ConnectionPurpose purpose, PeerConnection connection)
     {
         lock (_lock)
         {

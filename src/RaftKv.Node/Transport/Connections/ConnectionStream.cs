@@ -9,22 +9,22 @@ namespace RaftKv.Node.Transport;
 internal abstract class ConnectionStream : Stream
 {
     /// <summary>The length of one wait. Closing a socket does not interrupt a wait on every system.</summary>
-    public static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(0.5);
+    public static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(0.5);
 
     private ArrayBufferWriter<byte>? _unsent;
-    private int _emptyWaits;
+    private int _idlePollCount;
 
     /// <summary>Why the stream failed. Null if it has not, or if it reports failures through exceptions.</summary>
-    public string? Failure { get; protected set; }
+    public string? FailureReason { get; protected set; }
 
     /// <summary>How long the reader has waited since bytes last arrived. Time in which this process was paused is not included.</summary>
-    public TimeSpan IdleTime => Volatile.Read(ref _emptyWaits) * WaitMax;
+    public TimeSpan IdleTime => Volatile.Read(ref _idlePollCount) * PollTimeout;
 
     /// <summary>Called by the reader after each wait, whether bytes came or not.</summary>
-    public Action? AfterWait { get; set; }
+    public Action? OnPollCompleted { get; set; }
 
     /// <summary>Whether <see cref="Write(ReadOnlySpan{byte})"/> buffers what cannot be sent immediately, until <see cref="Flush"/>.</summary>
-    public bool BuffersUnsent { get; set; }
+    public bool IsWriteNonBlocking { get; set; }
 
     public bool HasUnsent => _unsent is { WrittenCount: > 0 };
 
@@ -63,7 +63,7 @@ internal abstract class ConnectionStream : Stream
 
     public override void Write(ReadOnlySpan<byte> buffer)
     {
-        if (!BuffersUnsent)
+        if (!IsWriteNonBlocking)
         {
             Flush();
             SendAll(buffer);
@@ -78,7 +78,7 @@ internal abstract class ConnectionStream : Stream
 
     public override void Flush()
     {
-        if (BuffersUnsent || !HasUnsent)
+        if (IsWriteNonBlocking || !HasUnsent)
             return;
         SendAll(_unsent!.WrittenSpan);
         _unsent.ResetWrittenCount();
@@ -88,10 +88,10 @@ internal abstract class ConnectionStream : Stream
 
     public override void SetLength(long value) => throw new NotSupportedException();
 
-    /// <summary>Waits, for at most <see cref="WaitMax"/>, until <see cref="TrySend"/> may accept bytes.</summary>
+    /// <summary>Waits, for at most <see cref="PollTimeout"/>, until <see cref="TrySend"/> may accept bytes.</summary>
     protected abstract void WaitToSend();
 
-    /// <summary>Waits for bytes for at most <see cref="WaitMax"/>. Returns null on a timeout, and 0 if the peer has closed.</summary>
+    /// <summary>Waits for bytes for at most <see cref="PollTimeout"/>. Returns null on a timeout, and 0 if the peer has closed.</summary>
     protected abstract int? TryReceive(Span<byte> buffer, bool peeks);
 
     private void SendAll(ReadOnlySpan<byte> bytes)
@@ -110,10 +110,10 @@ internal abstract class ConnectionStream : Stream
         while (true)
         {
             int? count = TryReceive(buffer, peeks);
-            Volatile.Write(ref _emptyWaits, count is null ? _emptyWaits + 1 : 0);
+            Volatile.Write(ref _idlePollCount, count is null ? _idlePollCount + 1 : 0);
             if (count == 0)
                 return 0;
-            AfterWait?.Invoke();
+            OnPollCompleted?.Invoke();
             if (count is { } received)
                 return received;
         }

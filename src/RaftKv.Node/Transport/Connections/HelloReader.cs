@@ -8,42 +8,42 @@ namespace RaftKv.Node.Transport;
 internal static class HelloReader
 {
     /// <summary>Returns the hello, or the reason why none could be read.</summary>
-    public static (Handshake? Hello, Refusal? Refused) Read(PeerConnection connection, WireFormat handshake)
+    public static (HandshakeRequest? Hello, HandshakeRefusal? Refused) Read(PeerConnection connection, WireFormat handshakeFormat)
     {
-        FrameStatus status = FrameReader.Read(connection, handshake, Handshake.BytesMax, out FrameKind kind, out byte[] body);
+        FrameStatus status = FrameReader.Read(connection, handshakeFormat, HandshakeRequest.BytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameStatus.Done)
-            return (null, Refusal.Of(status));
+            return (null, HandshakeRefusal.Of(status));
         if (kind != FrameKind.Hello)
-            return (null, new Refusal(kind == FrameKind.Refusal ? Refusal.Read(body) : "it did not send a handshake"));
-        Handshake? hello = Handshake.Decode(new ReadOnlySequence<byte>(body));
-        return hello is null ? (null, Refusal.Of(FrameStatus.Malformed)) : (hello, null);
+            return (null, new HandshakeRefusal(kind == FrameKind.Refusal ? HandshakeRefusal.DecodeText(body) : "it did not send a handshake"));
+        HandshakeRequest? hello = HandshakeRequest.Decode(new ReadOnlySequence<byte>(body));
+        return hello is null ? (null, HandshakeRefusal.Of(FrameStatus.Malformed)) : (hello, null);
     }
 
     /// <summary>
     /// Called after a frame of another cluster was rejected. Returns that cluster's frame format if the frame was a member's hello addressed to this
     /// member. Otherwise returns null, because a member lookup relies on an unreadable response to recognize another cluster.
     /// </summary>
-    public static WireFormat? FormatOfForeignPeer(PeerConnection connection, WireFormat handshake, NodeId self)
+    public static WireFormat? FormatOfForeignPeer(PeerConnection connection, WireFormat handshakeFormat, NodeId self)
     {
         ReadOnlySequence<byte> received = connection.Received.Unread;
-        WireFormat peerFormat = handshake with { ClusterTag = Frame.TagOf(received) };
+        WireFormat peerFormat = handshakeFormat with { ClusterTag = Frame.ReadClusterTag(received) };
         bool isHello = Frame.TryRead(
-            ref received, peerFormat, Handshake.BytesMax, out FrameKind kind, out ReadOnlySequence<byte> body) == FrameStatus.Done
+            ref received, peerFormat, HandshakeRequest.BytesMax, out FrameKind kind, out ReadOnlySequence<byte> body) == FrameStatus.Done
             && kind == FrameKind.Hello;
-        return isHello && Handshake.Decode(body) is { Purpose: ConnectionPurpose.Messages } hello && hello.To == self ? peerFormat : null;
+        return isHello && HandshakeRequest.Decode(body) is { Purpose: ConnectionPurpose.Messages } hello && hello.To == self ? peerFormat : null;
     }
 
     /// <summary>Returns the advertised address of a node of this cluster that is not a peer. Returns null for any other sender.</summary>
-    public static EndPoint? AddressOfUnknownPeer(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
+    public static EndPoint? AddressOfUnknownPeer(HandshakeRequest hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
         bool isUnknownPeer = hello.Purpose is not (ConnectionPurpose.Membership or ConnectionPurpose.Operator) && hello.ClusterId == options.ClusterId
             && hello.To == options.Self && hello.From != options.Self
-            && !isPeer(hello.From) && options.Register?.FindClusterMismatch(hello.From, hello.IdentityInfo) is null;
+            && !isPeer(hello.From) && options.IdentityTracker?.FindClusterMismatch(hello.From, hello.IdentityInfo) is null;
         return isUnknownPeer && MemberEndPoint.TryParse(hello.Address, out EndPoint? address) ? address : null;
     }
 
     /// <summary>Returns the reason to reject a hello, or null to accept it.</summary>
-    public static Refusal? Validate(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
+    public static HandshakeRefusal? Validate(HandshakeRequest hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
         if (hello.ClusterId != options.ClusterId)
             return new($"it belongs to cluster {hello.ClusterId}, this is {options.ClusterId}");
@@ -54,7 +54,7 @@ internal static class HelloReader
         }
 
         if (hello.Purpose == ConnectionPurpose.Discovery)
-            return options.Discovery is null ? new("it sent a discovery probe, but this member does not use Peers") : null;
+            return options.DiscoveryHandler is null ? new("it sent a discovery probe, but this member does not use Peers") : null;
 
         // An operator is not a member. Its admission depends on how the connection is secured, and is decided after the welcome.
         if (hello.Purpose == ConnectionPurpose.Operator)
@@ -62,16 +62,17 @@ internal static class HelloReader
         if (!hello.Formats.Overlaps(options.Formats))
             return new($"its build supports log format {hello.Formats}, this member's {options.Formats}");
         bool isMembershipRequest = hello.Purpose == ConnectionPurpose.Membership;
-        bool isMisdialed = hello.To != options.Self && !(isMembershipRequest && hello.To == NodeId.None);
+        bool isForOtherMember = hello.To != options.Self && !(isMembershipRequest && hello.To == NodeId.None);
 
         // With Peers, another deployment may dial addresses that its members once had. That is not a conflict between two clusters.
-        if (hello.From != options.Self && !(isMisdialed && options.Discovery is not null)
-            && options.Register?.FindClusterMismatch(hello.From, hello.IdentityInfo, mayBeNew: isMembershipRequest) is { } mismatch)
+        if (hello.From != options.Self && !(isForOtherMember && options.DiscoveryHandler is not null)
+            && options.IdentityTracker?.FindClusterMismatch(
+                hello.From, hello.IdentityInfo, allowsEmptyNonMember: isMembershipRequest) is { } mismatch)
         {
             return new(mismatch, hello.IdentityInfo is { Groups.Count: 0 } ? RefusalCode.HasCluster : RefusalCode.Other);
         }
 
-        if (isMisdialed)
+        if (isForOtherMember)
             return new($"it looks for member {hello.To}, this is member {options.Self}");
         if (!isPeer(hello.From) && !(isMembershipRequest && hello.From != options.Self))
             return new($"it says it is member {hello.From}, which is no other member here", RefusalCode.NotAPeer);

@@ -10,9 +10,9 @@ namespace RaftKv.Node.Transport;
 /// asynchronous sockets depend on the thread pool.
 /// </summary>
 /// <remarks>A network or peer failure throws <see cref="IOException"/> or <see cref="SocketException"/>.</remarks>
-internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, EndPoint? localAddress) : IDisposable
+internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remote, EndPoint? localAddress) : IDisposable
 {
-    private readonly ConnectionStream _plain = plain;
+    private readonly ConnectionStream _rawStream = rawStream;
     private readonly ReceiveBuffer _received = new();
     private SslStream? _tls;
     private string? _closeReason;
@@ -36,25 +36,25 @@ internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, E
     public MemberIdentityInfo? PeerIdentity { get; set; }
 
     /// <summary>The URIs in the peer's certificate, or null without TLS.</summary>
-    public IReadOnlyList<string>? PeerNames { get; set; }
+    public IReadOnlyList<string>? PeerCertificateUris { get; set; }
 
     /// <summary>The subject of the peer's certificate, or null if no certificate was verified.</summary>
     public string? PeerSubject { get; set; }
 
     /// <summary>Called when the connection is disposed of.</summary>
-    public Action? Disposed { get; set; }
+    public Action? OnDisposed { get; set; }
 
-    /// <summary>The bytes that tie a proof of the secret to this connection. Empty without <see cref="SecretTls"/>.</summary>
+    /// <summary>The bytes that tie a proof of the secret to this connection. Empty without <see cref="SelfSignedTlsHandshake"/>.</summary>
     public byte[] ChannelBinding { get; set; } = [];
 
     /// <summary>Why this side or its stream closed the connection, or null if neither did.</summary>
-    public string? CloseReason => _closeReason ?? _plain.Failure;
+    public string? CloseReason => _closeReason ?? _rawStream.FailureReason;
 
     /// <summary>Whether the shared secret was proved with its unstretched key, as earlier releases do.</summary>
-    public bool HasPlainProof { get; set; }
+    public bool UsedLegacySecretProof { get; set; }
 
     /// <summary>Whether this side has sent a refusal.</summary>
-    public bool HasRefused { get; set; }
+    public bool HasSentRefusal { get; set; }
 
     /// <summary>The received bytes that have not been consumed.</summary>
     public ReceiveBuffer Received => _received;
@@ -65,12 +65,12 @@ internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, E
     public bool HasTls => _tls is { IsAuthenticated: true };
 
     /// <inheritdoc cref="ConnectionStream.IdleTime"/>
-    public TimeSpan IdleTime => _plain.IdleTime;
+    public TimeSpan IdleTime => _rawStream.IdleTime;
 
     /// <summary>Whether bytes that <see cref="TrySend"/> accepted are still buffered. <see cref="Send"/> sends them first.</summary>
-    public bool HasUnsent => _plain.HasUnsent;
+    public bool HasUnsent => _rawStream.HasUnsent;
 
-    private Stream Stream => _tls ?? (Stream)_plain;
+    private Stream Stream => _tls ?? (Stream)_rawStream;
 
     /// <summary>Creates a connection over a socket. The port is the one that this member listens on, or 0 if it does not listen.</summary>
     public static PeerConnection FromSocket(Socket socket, int port)
@@ -82,21 +82,21 @@ internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, E
     }
 
     /// <summary>Routes all further traffic through TLS. The caller performs the handshake. Call it before the connection is first used.</summary>
-    public SslStream BeginTls() => _tls = new SslStream(_plain, leaveInnerStreamOpen: false);
+    public SslStream BeginTls() => _tls = new SslStream(_rawStream, leaveInnerStreamOpen: false);
 
     /// <summary>Sets a callback that <see cref="Receive"/> invokes whenever bytes arrive, and twice a second while none do.</summary>
-    public void SetReceiveCallback(Action callback) => _plain.AfterWait = callback;
+    public void SetReceiveCallback(Action callback) => _rawStream.OnPollCompleted = callback;
 
     /// <summary>
     /// Enables TCP keepalive, so that the kernel closes the connection if the other machine is unreachable. That does not detect a frozen process.
     /// </summary>
-    public void EnableTcpKeepalive(TimeSpan idleTimeout) => _plain.EnableTcpKeepalive(idleTimeout);
+    public void EnableTcpKeepalive(TimeSpan idleTimeout) => _rawStream.EnableTcpKeepalive(idleTimeout);
 
     /// <summary>Waits for the first byte without consuming it. Returns null if the peer closes first.</summary>
     public byte? Peek()
     {
         Span<byte> first = stackalloc byte[1];
-        int count = _plain.Peek(first);
+        int count = _rawStream.Peek(first);
         ThrowIfClosed();
         return count == 0 ? null : first[0];
     }
@@ -126,10 +126,10 @@ internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, E
         try
         {
             if (_tls is null)
-                return _plain.TrySend(bytes);
+                return _rawStream.TrySend(bytes);
             if (HasUnsent)
                 return 0;
-            _plain.BuffersUnsent = true;
+            _rawStream.IsWriteNonBlocking = true;
             _tls.Write(bytes);
             return bytes.Length;
         }
@@ -140,7 +140,7 @@ internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, E
         }
         finally
         {
-            _plain.BuffersUnsent = false;
+            _rawStream.IsWriteNonBlocking = false;
         }
     }
 
@@ -149,7 +149,7 @@ internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, E
     {
         try
         {
-            _plain.Flush();
+            _rawStream.Flush();
             if (!bytes.IsEmpty)
                 Stream.Write(bytes);
         }
@@ -160,22 +160,22 @@ internal sealed class PeerConnection(ConnectionStream plain, EndPoint? remote, E
     }
 
     /// <inheritdoc cref="ConnectionStream.Linger"/>
-    public void Linger() => _plain.Linger();
+    public void Linger() => _rawStream.Linger();
 
     /// <summary>Aborts the connection, so that pending and later calls fail. May be called from any thread.</summary>
     public void Close(string reason)
     {
-        _closeReason ??= _plain.Failure ?? reason;
-        _plain.Abort();
+        _closeReason ??= _rawStream.FailureReason ?? reason;
+        _rawStream.Abort();
     }
 
     /// <summary>Closes the connection. The owner calls it when the connection is no longer in use.</summary>
     public void Dispose()
     {
-        Disposed?.Invoke();
+        OnDisposed?.Invoke();
         _tls?.Dispose();
-        _plain.Dispose();
-        _plain.Abort();
+        _rawStream.Dispose();
+        _rawStream.Abort();
     }
 
     // Throws the real reason, because a socket that this side closed looks as if the peer had closed it.

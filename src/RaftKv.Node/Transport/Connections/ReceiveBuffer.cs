@@ -6,7 +6,7 @@ namespace RaftKv.Node.Transport;
 internal sealed class ReceiveBuffer
 {
     private const int InitialBytes = 64 * 1024;
-    private const int KeptBytesMax = 1024 * 1024;
+    private const int RetainedCapacityMax = 1024 * 1024;
 
     private byte[] _bytes = [];
     private int _start;
@@ -37,7 +37,7 @@ internal sealed class ReceiveBuffer
         if (_start < _end)
             return;
         (_start, _end) = (0, 0);
-        if (_bytes.Length > KeptBytesMax)
+        if (_bytes.Length > RetainedCapacityMax)
             _bytes = new byte[InitialBytes];
     }
 }

@@ -44,6 +44,8 @@ internal enum RefusalCode : byte
     /// <summary>The peer accepted the connection, but did not finish the handshake in time.</summary>
     NoResponse = 129,
 
-    /// <summary>The other side claims to be of an earlier release, and has not proved the secret yet (<see cref="LegacyProofPolicy"/>).</summary>
+    /// <summary>
+    /// The other side claims to be of an earlier release, and has not proved the secret yet (<see cref="LegacyAuthenticationPolicy"/>).
+    /// </summary>
     ProofWithheld = 130,
 }

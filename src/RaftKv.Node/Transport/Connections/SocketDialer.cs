@@ -12,11 +12,11 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
 {
-    private const int NamesMax = 256;
+    private const int CachedHostNamesMax = 256;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.05);
     private static readonly TimeSpan AttemptDelay = TimeSpan.FromSeconds(0.25);
-    private static readonly TimeSpan RoundInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DnsRefreshInterval = TimeSpan.FromSeconds(1);
 
     // The last address reached for each name, so that members can reconnect during a DNS outage.
     private readonly ConcurrentDictionary<DnsEndPoint, IPEndPoint> _lastReached = [];
@@ -33,9 +33,9 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     public (Socket Socket, EndPoint Address) Dial(EndPoint[] addresses, CancellationToken token)
     {
-        using ConnectAttempts attempts = new();
+        using ParallelConnectAttempts attempts = new();
         Dictionary<EndPoint, Task<IPEndPoint[]>> lookUps = addresses.ToDictionary(address => address, LookUp);
-        for (long roundAt = Time.GetTimestamp(); ; token.ThrowIfCancellationRequested())
+        for (long lastRefreshAt = Time.GetTimestamp(); ; token.ThrowIfCancellationRequested())
         {
             if (attempts.AreExhausted)
                 Task.WaitAny([.. lookUps.Values], (int)PollInterval.TotalMilliseconds, token);
@@ -46,18 +46,18 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
             }
             if (attempts.Poll() is var (socket, connected))
             {
-                Remember(connected);
+                CacheResolvedAddress(connected);
                 return (socket, connected.Address);
             }
             if (attempts.AreExhausted && lookUps.Count == 0)
                 throw attempts.Failure;
-            if (Time.GetElapsedTime(roundAt) < RoundInterval)
+            if (Time.GetElapsedTime(lastRefreshAt) < DnsRefreshInterval)
                 continue;
-            roundAt = Time.GetTimestamp();
+            lastRefreshAt = Time.GetTimestamp();
             foreach (EndPoint address in addresses)
             {
                 if (lookUps.ContainsKey(address))
-                    attempts.Add(address, LastReached(address));
+                    attempts.Add(address, CachedEndPoints(address));
                 else
                     lookUps.Add(address, LookUp(address));
             }
@@ -75,7 +75,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
         return lookUp;
     }
 
-    private IPEndPoint[] ResolvedEndPoints(Task<IPEndPoint[]> lookUp, EndPoint address, ConnectAttempts attempts)
+    private IPEndPoint[] ResolvedEndPoints(Task<IPEndPoint[]> lookUp, EndPoint address, ParallelConnectAttempts attempts)
     {
         try
         {
@@ -84,18 +84,18 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
         catch (SocketException e)
         {
             attempts.Failure = e;
-            return e.SocketErrorCode == SocketError.TryAgain ? LastReached(address) : [];
+            return e.SocketErrorCode == SocketError.TryAgain ? CachedEndPoints(address) : [];
         }
     }
 
-    private IPEndPoint[] LastReached(EndPoint address) =>
+    private IPEndPoint[] CachedEndPoints(EndPoint address) =>
         address is DnsEndPoint name && _lastReached.TryGetValue(name, out IPEndPoint? endPoint) ? [endPoint] : [];
 
-    private void Remember(Target reached)
+    private void CacheResolvedAddress(Target reached)
     {
         if (reached.Address is not DnsEndPoint name)
             return;
-        if (_lastReached.Count >= NamesMax)
+        if (_lastReached.Count >= CachedHostNamesMax)
             _lastReached.Clear();
         _lastReached[name] = reached.Resolved;
     }
@@ -103,7 +103,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     private sealed record Target(EndPoint Address, IPEndPoint Resolved);
 
     // The connection attempts in progress. A connect cannot be interrupted on every system, so they are non-blocking and polled.
-    private sealed class ConnectAttempts : IDisposable
+    private sealed class ParallelConnectAttempts : IDisposable
     {
         private readonly Queue<Target> _waiting = [];
         private readonly Dictionary<Socket, Target> _inProgress = [];

@@ -48,11 +48,11 @@ internal sealed class SocketStream : ConnectionStream
 
     public override void Abort() => _socket.Dispose();
 
-    protected override void WaitToSend() => _socket.Poll(WaitMax, SelectMode.SelectWrite);
+    protected override void WaitToSend() => _socket.Poll(PollTimeout, SelectMode.SelectWrite);
 
     protected override int? TryReceive(Span<byte> buffer, bool peeks)
     {
-        _socket.Poll(WaitMax, SelectMode.SelectRead);
+        _socket.Poll(PollTimeout, SelectMode.SelectRead);
         int count = _socket.Receive(buffer, peeks ? SocketFlags.Peek : SocketFlags.None, out SocketError error);
         return error == SocketError.Success ? count : error == SocketError.WouldBlock ? null : throw new SocketException((int)error);
     }

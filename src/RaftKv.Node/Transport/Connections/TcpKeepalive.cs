@@ -9,10 +9,10 @@ internal static class TcpKeepalive
     private const int ProbesMax = 127;
     private const int IdleSecondsMax = 32767;
 
-    private const int Tcp = (int)ProtocolType.Tcp;
-    private const int LinuxUserTimeout = 18;
-    private const int WindowsMaxRetransmissionTime = 5;
-    private const int MacRetransmissionDropTime = 0x80;
+    private const int TcpOptionLevel = (int)ProtocolType.Tcp;
+    private const int LinuxUserTimeoutOption = 18;
+    private const int WindowsMaxRetransmissionOption = 5;
+    private const int MacRetransmissionDropOption = 0x80;
 
     /// <summary>Makes the connection fail if the other machine acknowledges neither data nor probes for the given time.</summary>
     /// <param name="socket">A TCP socket.</param>
@@ -29,11 +29,11 @@ internal static class TcpKeepalive
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, probes);
             // No probes are sent while data is unacknowledged. Each system has its own option for that case.
             if (OperatingSystem.IsLinux())
-                socket.SetRawSocketOption(Tcp, LinuxUserTimeout, BitConverter.GetBytes(1000 * seconds));
+                socket.SetRawSocketOption(TcpOptionLevel, LinuxUserTimeoutOption, BitConverter.GetBytes(1000 * seconds));
             else if (OperatingSystem.IsWindows())
-                socket.SetRawSocketOption(Tcp, WindowsMaxRetransmissionTime, BitConverter.GetBytes(seconds));
+                socket.SetRawSocketOption(TcpOptionLevel, WindowsMaxRetransmissionOption, BitConverter.GetBytes(seconds));
             else if (OperatingSystem.IsMacOS())
-                socket.SetRawSocketOption(Tcp, MacRetransmissionDropTime, BitConverter.GetBytes(seconds));
+                socket.SetRawSocketOption(TcpOptionLevel, MacRetransmissionDropOption, BitConverter.GetBytes(seconds));
         }
         catch (SocketException e) when (e.SocketErrorCode is SocketError.ProtocolOption or SocketError.InvalidArgument
             or SocketError.OperationNotSupported)

@@ -97,6 +97,6 @@ internal static class Frame
     }
 
     /// <summary>The cluster tag of a frame whose header has arrived.</summary>
-    public static uint TagOf(in ReadOnlySequence<byte> received) =>
+    public static uint ReadClusterTag(in ReadOnlySequence<byte> received) =>
         BinaryPrimitives.ReadUInt32LittleEndian(received.Slice(4, sizeof(uint)).ToArray());
 }

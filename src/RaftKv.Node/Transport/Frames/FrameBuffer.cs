@@ -7,7 +7,7 @@ namespace RaftKv.Node.Transport;
 /// <summary>Frames ready to be sent, one after the other in one array that is reused. Not thread-safe.</summary>
 internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<byte>
 {
-    private const int KeptBytesMax = 1024 * 1024;
+    private const int RetainedCapacityMax = 1024 * 1024;
     private const int InitialBytes = 16 * 1024;
 
     private byte[] _bytes = new byte[InitialBytes];
@@ -16,13 +16,13 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
     private int _written;
 
     /// <summary>Whether a frame was begun and not ended.</summary>
-    public bool IsOpen { get; private set; }
+    public bool HasOpenFrame { get; private set; }
 
     public WireFormat Format => format;
 
     public int Length => _written;
 
-    /// <summary>The total size of the added messages, as measured by <see cref="BytesOf"/>.</summary>
+    /// <summary>The total size of the added messages, as measured by <see cref="EncodedSize"/>.</summary>
     public long MessageBytes { get; private set; }
 
     public ReadOnlyMemory<byte> Written => _bytes.AsMemory(0, _written);
@@ -33,7 +33,7 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
         _frameStart = _written;
         Reserve(Frame.HeaderBytes);
         _written += Frame.HeaderBytes;
-        IsOpen = true;
+        HasOpenFrame = true;
     }
 
     /// <summary>Ends a frame.</summary>
@@ -43,12 +43,12 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
     /// Ends a frame in a format that was not known when it was begun. A long body is compressed if the connection has negotiated that and it saves
     /// enough.
     /// </summary>
-    public void End(FrameKind kind, WireFormat negotiated, int compressFromBytes)
+    public void End(FrameKind kind, WireFormat negotiated, int compressionThresholdBytes)
     {
-        IsOpen = false;
+        HasOpenFrame = false;
         int bodyStart = _frameStart + Frame.HeaderBytes;
-        if (negotiated.HasCompression && _written - bodyStart >= compressFromBytes && Compress(bodyStart))
-            kind |= FrameCompression.Flag;
+        if (negotiated.SupportsCompression && _written - bodyStart >= compressionThresholdBytes && Compress(bodyStart))
+            kind |= FrameCompression.CompressedFlag;
         Frame.WriteHeader(_bytes.AsSpan(_frameStart, _written - _frameStart), kind, negotiated);
     }
 
@@ -64,7 +64,7 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
     }
 
     /// <summary>Returns a message's size including its length prefix.</summary>
-    public static int BytesOf(Message message) => sizeof(uint) + MessageCodec.Measure(message);
+    public static int EncodedSize(Message message) => sizeof(uint) + MessageCodec.Measure(message);
 
     public void Add(FrameKind kind, ReadOnlySpan<byte> body)
     {
@@ -75,10 +75,10 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
 
     public void Clear()
     {
-        (_written, MessageBytes, IsOpen) = (0, 0, false);
-        if (_bytes.Length > KeptBytesMax)
+        (_written, MessageBytes, HasOpenFrame) = (0, 0, false);
+        if (_bytes.Length > RetainedCapacityMax)
             _bytes = new byte[InitialBytes];
-        if (_compressed.Length > KeptBytesMax)
+        if (_compressed.Length > RetainedCapacityMax)
             _compressed = [];
     }
 

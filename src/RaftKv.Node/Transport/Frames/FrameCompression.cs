@@ -3,16 +3,18 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>A compressed body is the original length (4 bytes) followed by one LZ4 block. The frame's kind has <see cref="Flag"/> set.</summary>
+/// <summary>
+/// A compressed body is the original length (4 bytes) followed by one LZ4 block. The frame's kind has <see cref="CompressedFlag"/> set.
+/// </summary>
 internal static class FrameCompression
 {
     /// <summary>Marks a frame whose body is compressed.</summary>
-    public const FrameKind Flag = (FrameKind)0x80;
+    public const FrameKind CompressedFlag = (FrameKind)0x80;
 
     private const int PrefixBytes = sizeof(uint);
 
     // LZ4's maximum expansion: one byte of a match length encodes 255 bytes.
-    private const int GrowthMax = 255;
+    private const int ExpansionRatioMax = 255;
 
     /// <summary>Compresses a body. Returns 0 if that saves less than an eighth.</summary>
     /// <param name="body">The body.</param>
@@ -42,7 +44,7 @@ internal static class FrameCompression
             return false;
         uint declaredLength = BinaryPrimitives.ReadUInt32LittleEndian(compressed);
         // A peer must not be able to make this side allocate more than its data can expand to.
-        if (declaredLength > bodyBytesMax || declaredLength > (long)GrowthMax * compressed.Length)
+        if (declaredLength > bodyBytesMax || declaredLength > (long)ExpansionRatioMax * compressed.Length)
             return false;
         length = (int)declaredLength;
         if (buffer.Length < length)

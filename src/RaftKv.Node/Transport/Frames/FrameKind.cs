@@ -22,7 +22,7 @@ internal enum FrameKind : byte
     SnapshotRequest = 6,
 
     /// <summary>The response: the snapshot's metadata and the starting offset.</summary>
-    SnapshotHead = 7,
+    SnapshotHeader = 7,
 
     /// <summary>The next bytes of the snapshot.</summary>
     SnapshotChunk = 8,
@@ -40,7 +40,7 @@ internal enum FrameKind : byte
     MembershipRequest = 12,
 
     /// <summary>The response: the outcome and the leader.</summary>
-    MembershipAnswer = 13,
+    MembershipResponse = 13,
 
     /// <summary>A log repair message. Sent only if both sides support it.</summary>
     Repair = 14,
@@ -52,7 +52,7 @@ internal enum FrameKind : byte
     Datagram = 16,
 
     /// <summary>An update of the clusters that the sender's directory belongs to. Sent only if both sides support it.</summary>
-    Statement = 17,
+    IdentityUpdate = 17,
 
     /// <summary>An empty keepalive, in either direction of a message connection. Sent only if both sides support it.</summary>
     Keepalive = 18,
@@ -61,7 +61,7 @@ internal enum FrameKind : byte
     PeerReport = 24,
 
     /// <summary>A message between an operator and the layer above a node. The node first sends an empty one to admit the operator.</summary>
-    Operation = 25,
+    OperatorMessage = 25,
 
     /// <summary>Follows the <see cref="Refusal"/> of a handshake. Its body is one byte, a <see cref="Transport.RefusalCode"/>.</summary>
     RefusalCode = 26,

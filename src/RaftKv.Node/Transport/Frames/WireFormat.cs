@@ -5,7 +5,7 @@ namespace RaftKv.Node.Transport;
 /// <summary>The frame format of one connection, as negotiated in its handshake.</summary>
 /// <param name="ClusterTag">CRC-32C of the cluster's name, in every frame.</param>
 /// <param name="Version">The negotiated version. It is 0 during the handshake, whose frames are the same in all versions.</param>
-/// <param name="Features">The optional features that both sides support, as bits such as <see cref="Compression"/>.</param>
+/// <param name="Features">The optional features that both sides support, as bits such as <see cref="CompressionFlag"/>.</param>
 internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte Features = 0)
 {
     /// <summary>The version of the handshake's own frames.</summary>
@@ -18,45 +18,46 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     public const byte VersionMax = 1;
 
     /// <summary>The optional features that this node supports.</summary>
-    public const byte FeaturesKnown = Compression | Repair | Attestation | Datagrams | IdentityInfo | CheckedChanges | Keepalive;
+    public const byte SupportedFeatures =
+        CompressionFlag | LogRepairFlag | AttestationFlag | DatagramsFlag | IdentityUpdatesFlag | MembershipSafetyChecksFlag | KeepaliveFlag;
 
     /// <summary>Long bodies of <see cref="FrameKind.Messages"/> and <see cref="FrameKind.Repair"/> may be compressed.</summary>
-    public const byte Compression = 1;
+    public const byte CompressionFlag = 1;
 
     /// <summary>Both sides of a connection for messages send <see cref="FrameKind.Keepalive"/>.</summary>
-    public const byte Keepalive = 64;
+    public const byte KeepaliveFlag = 64;
 
     /// <summary>In a hello: the sender has <c>LeaseReads</c> on. It is not negotiated, so no welcome has it.</summary>
-    public const byte LeaseReads = 128;
+    public const byte LeaseReadsFlag = 128;
 
-    private const byte Repair = 2;
-    private const byte Attestation = 4;
-    private const byte Datagrams = 8;
-    private const byte IdentityInfo = 16;
-    private const byte CheckedChanges = 32;
+    private const byte LogRepairFlag = 2;
+    private const byte AttestationFlag = 4;
+    private const byte DatagramsFlag = 8;
+    private const byte IdentityUpdatesFlag = 16;
+    private const byte MembershipSafetyChecksFlag = 32;
 
     /// <summary>Whether the peer supports the leader's quorum and catch-up checks of membership changes, and forced changes.</summary>
-    public bool HasCheckedChanges => (Features & CheckedChanges) != 0;
+    public bool SupportsMembershipSafetyChecks => (Features & MembershipSafetyChecksFlag) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Repair"/>.</summary>
-    public bool HasRepair => (Features & Repair) != 0;
+    public bool SupportsLogRepair => (Features & LogRepairFlag) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Attestation"/>.</summary>
-    public bool HasAttestation => (Features & Attestation) != 0;
+    public bool SupportsAttestation => (Features & AttestationFlag) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Datagram"/>.</summary>
-    public bool HasDatagrams => (Features & Datagrams) != 0;
+    public bool SupportsDatagrams => (Features & DatagramsFlag) != 0;
 
-    /// <summary>Whether the other side knows <see cref="FrameKind.Statement"/>.</summary>
-    public bool HasIdentityInfo => (Features & IdentityInfo) != 0;
+    /// <summary>Whether the other side knows <see cref="FrameKind.IdentityUpdate"/>.</summary>
+    public bool SupportsIdentityUpdates => (Features & IdentityUpdatesFlag) != 0;
 
     /// <summary>Whether the other side sends and expects <see cref="FrameKind.Keepalive"/>.</summary>
-    public bool HasKeepalive => (Features & Keepalive) != 0;
+    public bool SupportsKeepalive => (Features & KeepaliveFlag) != 0;
 
     /// <summary>Whether bodies may be compressed.</summary>
-    public bool HasCompression => (Features & Compression) != 0;
+    public bool SupportsCompression => (Features & CompressionFlag) != 0;
 
     /// <summary>Returns the format of a cluster's handshake frames.</summary>
-    public static WireFormat OfHandshake(string clusterId) =>
+    public static WireFormat ForHandshake(string clusterId) =>
         new(Crc32C.Compute(Encoding.ASCII.GetBytes(clusterId)), HandshakeVersion);
 }

@@ -12,7 +12,7 @@ namespace RaftKv;
 /// </remarks>
 internal sealed class HttpDialer(string clusterId)
 {
-    private const int AddressesMax = 256;
+    private const int CachedAddressesMax = 256;
 
     private static readonly HttpVariant[] Variants =
     [
@@ -25,14 +25,14 @@ internal sealed class HttpDialer(string clusterId)
     /// <returns>The stream, and the address of this machine that it uses.</returns>
     /// <exception cref="SocketException">The port cannot be reached.</exception>
     /// <exception cref="IOException">No member is reachable through the port.</exception>
-    public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, Action? accepted, CancellationToken token)
+    public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, Action? onAccepted, CancellationToken token)
     {
         HttpVariant? known = _workingVariants.GetValueOrDefault(address);
         foreach (HttpVariant variant in Variants.OrderBy(variant => variant != known))
         {
-            if (await TryAsync(address, variant, accepted, token).ConfigureAwait(false) is not { } opened)
+            if (await TryDialAsync(address, variant, onAccepted, token).ConfigureAwait(false) is not { } opened)
                 continue;
-            if (_workingVariants.Count >= AddressesMax)
+            if (_workingVariants.Count >= CachedAddressesMax)
                 _workingVariants.Clear();
             _workingVariants[address] = variant;
             return opened;
@@ -41,7 +41,7 @@ internal sealed class HttpDialer(string clusterId)
     }
 
     // Returns null if the port does not support this combination. Each stream has its own socket, so a dead socket is never reused.
-    private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, HttpVariant variant, Action? accepted, CancellationToken token)
+    private async Task<(Stream, IPAddress)?> TryDialAsync(EndPoint address, HttpVariant variant, Action? onAccepted, CancellationToken token)
     {
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         HttpMessageInvoker client = CreateClient(socket);
@@ -50,9 +50,9 @@ internal sealed class HttpDialer(string clusterId)
         try
         {
             await socket.ConnectAsync(address, token).ConfigureAwait(false);
-            accepted?.Invoke();
+            onAccepted?.Invoke();
             IPAddress local = ((IPEndPoint)socket.LocalEndPoint!).Address;
-            using HttpRequestMessage request = Request(address, variant);
+            using HttpRequestMessage request = CreateRequest(address, variant);
             response = await client.SendAsync(request, token).ConfigureAwait(false);
             // Kestrel responds with 400 to HTTP/1.1 on an HTTP/2 port, and other servers to plain HTTP on a TLS port.
             if (response.StatusCode == HttpStatusCode.BadRequest)
@@ -84,10 +84,10 @@ internal sealed class HttpDialer(string clusterId)
     [SuppressMessage("Security", "CA5359", Justification = "Members authenticate each other within the stream, by TLS of their own.")]
     private static HttpMessageInvoker CreateClient(Socket socket)
     {
-        int uses = 0;
+        int connectCount = 0;
         return new HttpMessageInvoker(new SocketsHttpHandler
         {
-            ConnectCallback = (_, _) => Interlocked.Increment(ref uses) == 1
+            ConnectCallback = (_, _) => Interlocked.Increment(ref connectCount) == 1
                 ? ValueTask.FromResult<Stream>(new NetworkStream(socket))
                 : throw new IOException("The connection was closed."),
             UseProxy = false,
@@ -99,17 +99,17 @@ internal sealed class HttpDialer(string clusterId)
         });
     }
 
-    private HttpRequestMessage Request(EndPoint address, HttpVariant variant)
+    private HttpRequestMessage CreateRequest(EndPoint address, HttpVariant variant)
     {
-        bool upgrades = variant.Version == HttpVersion.Version11;
+        bool usesUpgrade = variant.Version == HttpVersion.Version11;
         string url = $"{variant.Scheme}://{MemberEndPoint.Format(address)}{HttpTunnel.Path}";
-        HttpRequestMessage request = new(upgrades ? HttpMethod.Get : HttpMethod.Connect, url)
+        HttpRequestMessage request = new(usesUpgrade ? HttpMethod.Get : HttpMethod.Connect, url)
         {
             Version = variant.Version,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
         request.Headers.TryAddWithoutValidation(HttpTunnel.ClusterHeader, clusterId);
-        if (upgrades)
+        if (usesUpgrade)
         {
             request.Headers.Connection.Add("Upgrade");
             request.Headers.Upgrade.ParseAdd(HttpTunnel.Protocol);

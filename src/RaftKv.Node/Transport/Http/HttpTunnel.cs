@@ -7,7 +7,7 @@ namespace RaftKv;
 /// finished, because a server reuses the request's objects for the next request.
 /// </summary>
 [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and calls under way hold its token.")]
-internal sealed class HttpTunnel(Stream inner, Action released) : Stream
+internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
 {
     /// <summary>The URL path for connections between members.</summary>
     public const string Path = "/raftkv-peer";
@@ -20,7 +20,7 @@ internal sealed class HttpTunnel(Stream inner, Action released) : Stream
 
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _lock = new();
-    private int _calls;
+    private int _activeCallCount;
     private bool _isClosed;
 
     public override bool CanRead => true;
@@ -35,7 +35,7 @@ internal sealed class HttpTunnel(Stream inner, Action released) : Stream
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        using Call call = Begin(cancellationToken);
+        using CallScope call = BeginCall(cancellationToken);
         try
         {
             return await inner.ReadAsync(buffer, _closing.Token).ConfigureAwait(false);
@@ -49,13 +49,13 @@ internal sealed class HttpTunnel(Stream inner, Action released) : Stream
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        using Call call = Begin(cancellationToken);
+        using CallScope call = BeginCall(cancellationToken);
         await inner.WriteAsync(buffer, _closing.Token).ConfigureAwait(false);
     }
 
     public override async Task FlushAsync(CancellationToken cancellationToken)
     {
-        using Call call = Begin(cancellationToken);
+        using CallScope call = BeginCall(cancellationToken);
         await inner.FlushAsync(_closing.Token).ConfigureAwait(false);
     }
 
@@ -77,39 +77,39 @@ internal sealed class HttpTunnel(Stream inner, Action released) : Stream
             if (_isClosed)
                 return;
             _isClosed = true;
-            _calls++;
+            _activeCallCount++;
         }
         _closing.Cancel();
-        End();
+        EndCall();
     }
 
     // It is unknown how much a cancelled call has transferred, so cancellation closes the tunnel.
-    private Call Begin(CancellationToken token)
+    private CallScope BeginCall(CancellationToken token)
     {
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isClosed, this);
-            _calls++;
+            _activeCallCount++;
         }
-        return new Call(this, token.UnsafeRegister(static tunnel => ((HttpTunnel)tunnel!).Dispose(), this));
+        return new CallScope(this, token.UnsafeRegister(static tunnel => ((HttpTunnel)tunnel!).Dispose(), this));
     }
 
-    private void End()
+    private void EndCall()
     {
         lock (_lock)
         {
-            if (--_calls > 0 || !_isClosed)
+            if (--_activeCallCount > 0 || !_isClosed)
                 return;
         }
-        released();
+        onReleased();
     }
 
-    private readonly struct Call(HttpTunnel tunnel, CancellationTokenRegistration cancellation) : IDisposable
+    private readonly struct CallScope(HttpTunnel tunnel, CancellationTokenRegistration cancellation) : IDisposable
     {
         public void Dispose()
         {
             cancellation.Unregister();
-            tunnel.End();
+            tunnel.EndCall();
         }
     }
 }

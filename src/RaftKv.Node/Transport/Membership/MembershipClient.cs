@@ -5,7 +5,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>Sends a membership request to another member, on a dedicated connection.</summary>
-internal sealed class MembershipClient(Connector connector)
+internal sealed class MembershipClient(PeerConnector connector)
 {
     private const string TimeoutReason = "it did not respond in time";
 
@@ -19,23 +19,24 @@ internal sealed class MembershipClient(Connector connector)
         bool wasSent = false;
         try
         {
-            (PeerConnection? connection, Refusal? refusal) = connector.TryConnect(member, address, ConnectionPurpose.Membership, token);
+            (PeerConnection? connection, HandshakeRefusal? refusal) = connector.TryConnect(member, address, ConnectionPurpose.Membership, token);
             if (connection is null)
                 return new MembershipCallResult(null, WasSent: false, refusal!.Text) { Code = refusal.Code };
             using PeerConnection owned = connection;
-            using CancellationTokenRegistration end = token.UnsafeRegister(static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
+            using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
+                static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             FrameBuffer frames = new(connection.Format);
-            frames.Add(FrameKind.MembershipRequest, request.Encode(connection.Format.HasCheckedChanges));
+            frames.Add(FrameKind.MembershipRequest, request.Encode(connection.Format.SupportsMembershipSafetyChecks));
             wasSent = true;
             connection.Send(frames.Written.Span);
             FrameStatus status =
                 FrameReader.Read(connection, connection.Format, MembershipResponse.BytesMax, out FrameKind kind, out byte[] body);
             return (status, kind) switch
             {
-                (FrameStatus.Done, FrameKind.MembershipAnswer) when MembershipResponse.Decode(body) is { } response =>
+                (FrameStatus.Done, FrameKind.MembershipResponse) when MembershipResponse.Decode(body) is { } response =>
                     new MembershipCallResult(response, WasSent: true, ""),
                 (FrameStatus.Done, FrameKind.Refusal) =>
-                    new MembershipCallResult(null, WasSent: false, Refusal.Read(body)),
+                    new MembershipCallResult(null, WasSent: false, HandshakeRefusal.DecodeText(body)),
                 (FrameStatus.Done, _) => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(FrameStatus.Malformed)),
                 _ => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(status)),
             };

@@ -44,20 +44,20 @@ internal sealed class MembershipServer(TcpTransportOptions options)
             return FrameReader.Describe(FrameStatus.Malformed);
         if (!isPeer && !request.Change.IsLookup && !request.Change.IsAdditionOf(from))
             return Refuse(connection, "it is not a member, and may only request to be added itself");
-        if (options.Membership is not { } handler)
+        if (options.MembershipHandler is not { } handler)
             return Refuse(connection, "no group runs here");
         NodeLog.ChangeAsked(options.Logger, options.Self, request.Group, from, request.Change.ToString());
         Task<MembershipResponse> responseTask = handler.ChangeAsync(request);
         responseTask.Wait(stopping);
         FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.MembershipAnswer, responseTask.Result.Encode(connection.Format.HasCheckedChanges));
+        frames.Add(FrameKind.MembershipResponse, responseTask.Result.Encode(connection.Format.SupportsMembershipSafetyChecks));
         connection.Send(frames.Written.Span);
         return "";
     }
 
     private static string Refuse(PeerConnection connection, string reason)
     {
-        Refusal.Send(connection, connection.Format, reason);
+        HandshakeRefusal.Send(connection, connection.Format, reason);
         return reason;
     }
 }

@@ -24,17 +24,17 @@ internal sealed class OperatorConnection : IOperatorConnection
     public string Remote { get; }
 
     /// <inheritdoc cref="PeerConnection.PeerSubject"/>
-    public string? Subject => _connection.PeerSubject;
+    public string? CertificateSubject => _connection.PeerSubject;
 
     /// <summary>Why the other side refused this one; null until <see cref="Receive"/> has thrown for that reason.</summary>
-    public Refusal? Refusal { get; private set; }
+    public HandshakeRefusal? Refusal { get; private set; }
 
     public void Send(ReadOnlySpan<byte> message)
     {
         if (message.Length > MessageBytesMax)
             throw new IOException($"the message exceeds the limit of {MessageBytesMax} bytes");
         _frames.Clear();
-        _frames.Add(FrameKind.Operation, message);
+        _frames.Add(FrameKind.OperatorMessage, message);
         WithDeadline(() =>
         {
             _connection.Send(_frames.Written.Span);
@@ -45,9 +45,9 @@ internal sealed class OperatorConnection : IOperatorConnection
     public byte[] Receive() => WithDeadline(() =>
         (FrameReader.Read(_connection, _connection.Format, MessageBytesMax, out FrameKind kind, out byte[] body), kind) switch
         {
-            (FrameStatus.Done, FrameKind.Operation) => body,
+            (FrameStatus.Done, FrameKind.OperatorMessage) => body,
             (FrameStatus.Done, FrameKind.Refusal) =>
-                throw new IOException((Refusal = Refusal.Receive(_connection, _connection.Format, body, NodeId.None, NodeId.None)).Text),
+                throw new IOException((Refusal = HandshakeRefusal.Receive(_connection, _connection.Format, body, NodeId.None, NodeId.None)).Text),
             (FrameStatus.Done, _) => throw new IOException(FrameReader.Describe(FrameStatus.Malformed)),
             (var status, _) => throw new IOException(FrameReader.Describe(status)),
         });
@@ -72,12 +72,12 @@ internal sealed class OperatorConnection : IOperatorConnection
         _connection.Dispose();
     }
 
-    private byte[] WithDeadline(Func<byte[]> transfer)
+    private byte[] WithDeadline(Func<byte[]> operation)
     {
         _deadline.Start();
         try
         {
-            return transfer();
+            return operation();
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {

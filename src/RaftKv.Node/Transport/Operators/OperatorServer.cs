@@ -16,13 +16,13 @@ internal sealed class OperatorServer(TcpTransportOptions options)
     {
         try
         {
-            OperatorHandler? handler = options.Operators?.Invoke();
-            Refusal? refused = Interlocked.Increment(ref _activeConnections) > ConcurrencyMax ? new("too many operators are connected")
+            OperatorHandler? handler = options.GetOperatorHandler?.Invoke();
+            HandshakeRefusal? refused = Interlocked.Increment(ref _activeConnections) > ConcurrencyMax ? new("too many operators are connected")
                 : handler is null ? new("it serves no operators on this port", RefusalCode.OperatorsNotServed)
                 : CheckSecurity(connection);
             if (refused is not null)
             {
-                Refusal.Send(connection, connection.Format, refused.Text, refused.Code);
+                HandshakeRefusal.Send(connection, connection.Format, refused.Text, refused.Code);
                 return refused.Text;
             }
             using OperatorConnection admitted = new(connection, remote, options.Clock, MessageTimeout, stopping);
@@ -39,7 +39,7 @@ internal sealed class OperatorServer(TcpTransportOptions options)
 
     // The handshakes have checked the secret if there is one, and the certificate if there is TLS. Without TLS the proof of the secret
     // would not cover the requests that follow it.
-    private Refusal? CheckSecurity(PeerConnection connection) =>
+    private HandshakeRefusal? CheckSecurity(PeerConnection connection) =>
         options.SharedSecret is null && options.Certificates is not { TrustsAnybody: false }
             ? new("its cluster has neither a shared secret nor certificates, so it serves no operators", RefusalCode.Unsecured)
         : connection.HasTls ? null

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Transport;
 /// <summary>Reads one peer's frames after the handshake, and delivers the messages of each read as one batch.</summary>
 internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, PeerConnection connection, ITransportReceiver receiver)
 {
-    private const int KeptBytesMax = 1024 * 1024;
+    private const int RetainedCapacityMax = 1024 * 1024;
 
     // Fewer bytes than this do not count as progress on a frame.
     private const int ProgressBytesMin = 32 * 1024;
@@ -21,21 +21,23 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     {
         // Without a deadline, a frame with a corrupted length or lost bytes would swallow everything that follows it.
         using ConnectionDeadline deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
-        Keepalive? keepalive = connection.Format.HasKeepalive ? new Keepalive(connection, options.SilenceTimeout, SendKeepalive) : null;
+        KeepaliveMonitor? keepalive = connection.Format.SupportsKeepalive
+            ? new KeepaliveMonitor(connection, options.SilenceTimeout, SendKeepalive)
+            : null;
         if (keepalive is not null)
             connection.SetReceiveCallback(keepalive.Check);
         long bytesAtStart = 0;
         do
         {
-            ReadOnlySequence<byte> arrived = connection.Received.Unread;
-            long length = arrived.Length;
+            ReadOnlySequence<byte> unreadBytes = connection.Received.Unread;
+            long length = unreadBytes.Length;
             List<Message> messages = [];
-            FrameStatus status = ReadFrames(ref arrived, messages);
-            long remainingBytes = arrived.Length;
+            FrameStatus status = ReadFrames(ref unreadBytes, messages);
+            long remainingBytes = unreadBytes.Length;
             if (remainingBytes < length)
                 receiver.Received(peer, length - remainingBytes);
             connection.Received.Consume(length - remainingBytes);
-            if (_decompressed.Length > KeptBytesMax)
+            if (_decompressed.Length > RetainedCapacityMax)
                 _decompressed = [];
             // Stop the deadline: local processing does not count against it, and the next frame gets its own.
             if (remainingBytes < length && deadline.IsRunning)
@@ -63,10 +65,10 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     }
 
     // Keep sending keepalives during back-pressure, so that the peer sees this member as slow and not as dead.
-    private void Deliver(List<Message> messages, Keepalive? keepalive, CancellationToken stopping)
+    private void Deliver(List<Message> messages, KeepaliveMonitor? keepalive, CancellationToken stopping)
     {
         Task delivery = receiver.ReceiveAsync(messages, stopping).AsTask();
-        while (keepalive is not null && !delivery.IsCompleted && Task.WaitAny([delivery], ConnectionStream.WaitMax) < 0)
+        while (keepalive is not null && !delivery.IsCompleted && Task.WaitAny([delivery], ConnectionStream.PollTimeout) < 0)
             keepalive.SendIfDue();
         delivery.GetAwaiter().GetResult();
     }
@@ -98,16 +100,16 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     {
         FrameKind.Messages => TryReadMessages(body, messages),
         FrameKind.Progress => TryHandleProgress(body),
-        FrameKind.Messages | FrameCompression.Flag when connection.Format.HasCompression
+        FrameKind.Messages | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
             && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressed, out int length) =>
             TryReadMessages(_decompressed.AsSpan(0, length), messages),
         FrameKind.Members => TryHandleMembers(body),
         FrameKind.Repair => TryHandleRepair(body),
         FrameKind.Attestation => TryHandleAttestation(body),
         FrameKind.Datagram => TryHandleDatagram(body),
-        FrameKind.Statement => TryHandleStatement(body),
+        FrameKind.IdentityUpdate => TryHandleIdentityUpdate(body),
         FrameKind.Keepalive => true,
-        FrameKind.Repair | FrameCompression.Flag when connection.Format.HasCompression
+        FrameKind.Repair | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
             && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressed, out int length) =>
             TryHandleRepair(_decompressed.AsSpan(0, length)),
         _ => false,
@@ -133,7 +135,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
 
     private bool TryHandleProgress(ReadOnlySpan<byte> body)
     {
-        if (!ProgressFrame.TryRead(body, _progress))
+        if (!AppliedIndexFrameCodec.TryRead(body, _progress))
             return false;
         foreach ((GroupId group, LogIndex applied) in _progress)
             receiver.PeerApplied(peer, group, applied);
@@ -142,42 +144,42 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
 
     private bool TryHandleMembers(ReadOnlySpan<byte> body)
     {
-        if (MembersFrame.Decode(body) is not { } notice)
+        if (ConfigurationFrameCodec.Decode(body) is not { } message)
             return false;
-        receiver.MembersHeard(peer, notice);
+        receiver.MembersHeard(peer, message);
         return true;
     }
 
     private bool TryHandleRepair(ReadOnlySpan<byte> body)
     {
-        if (RepairFrame.Decode(body) is not { } notice)
+        if (LogRepairFrameCodec.Decode(body) is not { } message)
             return false;
-        receiver.RepairHeard(peer, notice);
+        receiver.RepairHeard(peer, message);
         return true;
     }
 
     private bool TryHandleAttestation(ReadOnlySpan<byte> body)
     {
-        if (AttestationFrame.Decode(body) is not { } notice)
+        if (AttestationFrameCodec.Decode(body) is not { } message)
             return false;
-        receiver.AttestationHeard(peer, notice);
+        receiver.AttestationHeard(peer, message);
         return true;
     }
 
     private bool TryHandleDatagram(ReadOnlySpan<byte> body)
     {
-        if (DatagramFrame.Decode(body) is not var (group, datagram))
+        if (DatagramFrameCodec.Decode(body) is not var (group, datagram))
             return false;
         receiver.DatagramHeard(peer, group, datagram);
         return true;
     }
 
-    private bool TryHandleStatement(ReadOnlySpan<byte> body)
+    private bool TryHandleIdentityUpdate(ReadOnlySpan<byte> body)
     {
-        if (!MemberIdentityInfo.TryRead(body, out MemberIdentityInfo? statement) || statement is null)
+        if (!MemberIdentityInfo.TryRead(body, out MemberIdentityInfo? identityInfo) || identityInfo is null)
             return false;
-        connection.PeerIdentity = statement;
-        if (options.Register?.FindClusterMismatch(peer, statement) is not { } mismatch)
+        connection.PeerIdentity = identityInfo;
+        if (options.IdentityTracker?.FindClusterMismatch(peer, identityInfo) is not { } mismatch)
             return true;
         connection.Close(mismatch);
         return false;

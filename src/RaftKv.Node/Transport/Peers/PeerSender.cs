@@ -14,32 +14,32 @@ namespace RaftKv.Node.Transport;
 /// <remarks>
 /// The flushing thread sends inline as long as the socket does not block, which saves a thread switch. Anything left over, and long queues, go to a
 /// thread that may block. Only one of the two holds the connection at a time. The connecting thread reads. Only keepalives arrive, so it detects a
-/// closed connection immediately and an unreachable peer soon (<see cref="Keepalive"/>).
+/// closed connection immediately and an unreachable peer soon (<see cref="KeepaliveMonitor"/>).
 /// </remarks>
-internal sealed class PeerSender : IPoolWork, IDisposable
+internal sealed class PeerSender : IPoolWorkItem, IDisposable
 {
     // Longer queues go to a thread that may block, so that the flushing thread is not delayed.
     private const int InlineBytesMax = 64 * 1024;
 
-    private const string UnneededReason = "it is no longer needed";
+    private const string NotNeededCloseReason = "it is no longer needed";
 
     private readonly TcpTransportOptions _options;
     private readonly NodeId _peer;
     private readonly ITransportReceiver _receiver;
-    private readonly PeerQueue _queue;
-    private readonly CommitDelay _commitDelay;
+    private readonly PeerSendQueue _queue;
+    private readonly CommitMessageCoalescer _commitCoalescer;
     private readonly Backoff _backoff;
-    private readonly Connector _connector;
+    private readonly PeerConnector _connector;
     private readonly WorkerPool _threads;
     private readonly CancellationTokenSource _stopping = new();
     private readonly AutoResetSignal _retryNow = new();
     private readonly AutoResetSignal _drainEnded = new();
-    private volatile string? _outage;
-    private long _outageSince;
+    private volatile string? _unreachableReason;
+    private long _unreachableSince;
     private bool _isOutageLogged;
     private bool _wasConnected;
-    private Refusal? _refusal;
-    private readonly ConnectionDemand _demand;
+    private HandshakeRefusal? _refusal;
+    private readonly ConnectionDemandTracker _demand;
 
     // Held while Flush sends. Guards the five fields below; the first is also read without the lock. While a thread drains the queue, no other thread
     // touches the last three fields.
@@ -48,12 +48,13 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private PeerConnection? _drainingConnection;
 
     // The buffers taken from the queue and not yet fully sent: progress and notice frames first, then portions. The first may be partly sent.
-    private readonly Queue<FrameBuffer> _pending = new();
+    private readonly Queue<FrameBuffer> _pendingFrames = new();
     private FrameBuffer _controlFrames = null!;
     private int _sentBytes;
 
     public PeerSender(
-        TcpTransportOptions options, NodeId peer, EndPoint address, Connector connector, QueueBudget budget, ITransportReceiver receiver,
+        TcpTransportOptions options, NodeId peer, EndPoint address, PeerConnector connector, SendQueueMemoryLimiter budget,
+        ITransportReceiver receiver,
         WorkerPool threads)
     {
         _threads = threads;
@@ -61,35 +62,35 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         _peer = peer;
         Address = address;
         _receiver = receiver;
-        _queue = new PeerQueue(budget);
+        _queue = new PeerSendQueue(budget);
         // Use real time and not the configured clock, which an application's test may never advance.
-        _commitDelay = new CommitDelay(ThreadTimeProvider.Instance, SendDelayed);
-        _backoff = Backoff.ForMembers(options.Seed ^ (ulong)peer.Value);
+        _commitCoalescer = new CommitMessageCoalescer(ThreadTimeProvider.Instance, FlushDelayedMessages);
+        _backoff = Backoff.ForPeerReconnects(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
-        _demand = new ConnectionDemand(options.IdleTimeout, options.Clock, () => threads.Add(Run));
+        _demand = new ConnectionDemandTracker(options.IdleTimeout, options.Clock, () => threads.Add(Run));
     }
 
     public EndPoint Address { get; }
 
     /// <summary>The state of the peer's incoming connections. It is kept when the peer's address changes.</summary>
-    public InboundPeer Inbound { get; init; } = new();
+    public InboundConnectionTracker Inbound { get; init; } = new();
 
     /// <summary>The log formats that the peer reported on the current connection, or null while there is none.</summary>
     /// <remarks>Read without the lock, because a holder of the lock must check the queue again afterwards; see <see cref="Flush"/>.</remarks>
     public LogFormatRange? Formats => _connection?.PeerFormats;
 
     /// <summary>The peer's process number on the current connection, or 0 if there is no connection or the peer sent none.</summary>
-    public long PeerProcessId => _connection?.PeerIdentity?.RunId ?? 0;
+    public long PeerProcessInstanceId => _connection?.PeerIdentity?.ProcessInstanceId ?? 0;
 
     /// <summary>Why the peer is unreachable. Null if it is reachable or that is not known yet.</summary>
-    public string? Outage => _outage;
+    public string? UnreachableReason => _unreachableReason;
 
     /// <summary>Sends this member's updated statement, and closes the connection if the peer now turns out to belong to another cluster.</summary>
     public void ResendIdentity()
     {
-        _queue.SetStatement();
+        _queue.RequestIdentityUpdate();
         Flush();
-        if (_connection is { } connection && _options.Register?.FindClusterMismatch(_peer, connection.PeerIdentity) is { } mismatch)
+        if (_connection is { } connection && _options.IdentityTracker?.FindClusterMismatch(_peer, connection.PeerIdentity) is { } mismatch)
             connection.Close(mismatch);
     }
 
@@ -99,36 +100,36 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     /// <summary>Called on the sender's thread when a new connection has replaced a broken one, if the peer has no keepalive.</summary>
     public Action Reconnected { private get; init; } = static () => { };
 
-    /// <inheritdoc cref="ConnectionDemand.Begin"/>
-    public void Start(bool isPermanent) => _demand.Begin(isPermanent);
+    /// <inheritdoc cref="ConnectionDemandTracker.Enable"/>
+    public void Start(bool isPermanent) => _demand.Enable(isPermanent);
 
     /// <summary>Queues a message. When the queue is full the message is dropped and the peer reported unreachable.</summary>
     public void Send(Message message)
     {
         if (!_queue.TryAdd(message))
             _receiver.PeerUnreachable(_peer);
-        else if (!_commitDelay.ShouldDelay(message))
-            _queue.MakeDue();
+        else if (!_commitCoalescer.ShouldDelay(message))
+            _queue.MarkReadyToSend();
         _demand.MarkNeeded();
     }
 
     public void Announce(GroupId group, LogIndex applied) => _queue.SetApplied(group, applied);
 
-    public void Send(MemberNotice notice)
+    public void Send(MemberNotice message)
     {
-        _queue.SetNotice(notice);
+        _queue.SetConfigurationAnnouncement(message);
         _demand.MarkNeeded();
     }
 
-    public void Send(RepairNotice notice)
+    public void Send(RepairNotice message)
     {
-        _queue.SetRepair(notice);
+        _queue.SetRepair(message);
         _demand.MarkNeeded();
     }
 
-    public void Send(AttestationNotice notice)
+    public void Send(AttestationNotice message)
     {
-        _queue.SetAttestation(notice);
+        _queue.SetAttestation(message);
         _demand.MarkNeeded();
     }
 
@@ -142,13 +143,13 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     public void Flush()
     {
         // The lock's holder checks the queue again after releasing it, so anything that another thread adds meanwhile is not missed.
-        while (_queue.IsDue && _sendLock.TryEnter())
+        while (_queue.NeedsFlush && _sendLock.TryEnter())
         {
             try
             {
                 if (_connection is not { } connection || _drainingConnection is not null)
                     return;
-                if (_queue.Bytes <= InlineBytesMax && TrySendAtOnce(connection))
+                if (_queue.QueuedBytes <= InlineBytesMax && TrySendWithoutBlocking(connection))
                     continue;
                 _drainingConnection = connection;
                 _threads.Add(this);
@@ -167,28 +168,29 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     public void Dispose()
     {
         _queue.Close();
-        _commitDelay.Dispose();
+        _commitCoalescer.Dispose();
         _stopping.Cancel();
     }
 
     /// <summary>Keeps the peer connected until this is disposed of, or until an on-demand connection has become idle.</summary>
     public void Run()
     {
-        using CancellationTokenRegistration wake = _stopping.Token.UnsafeRegister(static retry => ((AutoResetSignal)retry!).Set(), _retryNow);
+        using CancellationTokenRegistration stopRegistration = _stopping.Token.UnsafeRegister(
+            static retry => ((AutoResetSignal)retry!).Set(), _retryNow);
         while (!_stopping.IsCancellationRequested)
         {
-            if (_demand.HasExpired)
+            if (_demand.HasIdleTimedOut)
             {
-                _outage = null;
-                _demand.End();
+                _unreachableReason = null;
+                _demand.OnThreadExited();
                 return;
             }
             long begunAt = _options.Clock.GetTimestamp();
             string reason = ConnectAndSend();
-            if (_stopping.IsCancellationRequested || reason == UnneededReason)
+            if (_stopping.IsCancellationRequested || reason == NotNeededCloseReason)
                 continue;
             _queue.Clear();
-            if (_refusal is { IsPortClosed: true } && Inbound.MayBeGone)
+            if (_refusal is { IsPortClosed: true } && Inbound.AllowsEarlyElection)
                 _receiver.PeerGone(_peer);
             RecordOutage(reason);
             _receiver.PeerUnreachable(_peer);
@@ -203,7 +205,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     }
 
     // Sends what Flush could not send without blocking.
-    void IPoolWork.Run()
+    void IPoolWorkItem.Run()
     {
         PeerConnection connection = _drainingConnection!;
         try
@@ -227,15 +229,15 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     // With Peers, a joining replica rejects the others until it has learned of them. That is logged only if it persists.
     private void RecordOutage(string reason)
     {
-        if (reason != _outage)
-            (_outageSince, _isOutageLogged) = (_options.Clock.GetTimestamp(), false);
-        _outage = reason;
-        bool isExpected = _options.Discovery is not null && _refusal?.Code == RefusalCode.NotAPeer
-            && _options.Clock.GetElapsedTime(_outageSince) < _options.HandshakeTimeout;
+        if (reason != _unreachableReason)
+            (_unreachableSince, _isOutageLogged) = (_options.Clock.GetTimestamp(), false);
+        _unreachableReason = reason;
+        bool isExpected = _options.DiscoveryHandler is not null && _refusal?.Code == RefusalCode.NotAPeer
+            && _options.Clock.GetElapsedTime(_unreachableSince) < _options.HandshakeTimeout;
         if (_isOutageLogged || isExpected)
             return;
         _isOutageLogged = true;
-        _options.Journal.PeerLost(_peer, Address, reason);
+        _options.ConnectionLog.PeerLost(_peer, Address, reason);
     }
 
     // Returns why the connection ended, for the log.
@@ -248,11 +250,11 @@ internal sealed class PeerSender : IPoolWork, IDisposable
                 return _refusal!.Text;
             using PeerConnection owned = connection;
             using CancellationTokenRegistration registration =
-                _stopping.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(UnneededReason), connection);
-            _options.Journal.PeerConnected(_peer, Address);
-            _outage = null;
+                _stopping.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(NotNeededCloseReason), connection);
+            _options.ConnectionLog.PeerConnected(_peer, Address);
+            _unreachableReason = null;
             _backoff.Reset();
-            Serve(connection);
+            RunConnection(connection);
             return connection.CloseReason!;
         }
         catch (Exception e)
@@ -262,13 +264,15 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
     }
 
-    private void Serve(PeerConnection connection)
+    private void RunConnection(PeerConnection connection)
     {
-        Keepalive? keepalive = connection.Format.HasKeepalive ? new Keepalive(connection, _options.SilenceTimeout, SendKeepalive) : null;
+        KeepaliveMonitor? keepalive = connection.Format.SupportsKeepalive
+            ? new KeepaliveMonitor(connection, _options.SilenceTimeout, SendKeepalive)
+            : null;
         connection.SetReceiveCallback(() =>
         {
-            if (_demand.HasExpired)
-                connection.Close(UnneededReason);
+            if (_demand.HasIdleTimedOut)
+                connection.Close(NotNeededCloseReason);
             else
                 keepalive?.Check();
         });
@@ -306,15 +310,15 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         return "the peer closed the connection";
     }
 
-    private void SendDelayed()
+    private void FlushDelayedMessages()
     {
-        _queue.MakeDue();
+        _queue.MarkReadyToSend();
         Flush();
     }
 
     private void SendKeepalive()
     {
-        _queue.SetKeepalive();
+        _queue.RequestKeepalive();
         Flush();
     }
 
@@ -330,7 +334,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         lock (_sendLock)
         {
             // Drop the broken connection's pending buffers: they are in its format, and the first may have been partly sent.
-            while (_pending.Count > 0)
+            while (_pendingFrames.Count > 0)
                 RemoveFirstPending();
             _controlFrames = new FrameBuffer(connection.Format);
             _connection = connection;
@@ -338,10 +342,10 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     }
 
     // Returns false if the socket did not accept everything.
-    private bool TrySendAtOnce(PeerConnection connection)
+    private bool TrySendWithoutBlocking(PeerConnection connection)
     {
         TakeQueued();
-        while (_pending.TryPeek(out FrameBuffer? first))
+        while (_pendingFrames.TryPeek(out FrameBuffer? first))
         {
             EndFrame(first, connection);
             _sentBytes += connection.TrySend(first.Written.Span[_sentBytes..]);
@@ -358,57 +362,57 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         connection.Send([]);
         while (true)
         {
-            while (_pending.TryPeek(out FrameBuffer? first))
+            while (_pendingFrames.TryPeek(out FrameBuffer? first))
             {
                 EndFrame(first, connection);
                 connection.Send(first.Written.Span[_sentBytes..]);
                 OnSent(first);
             }
-            if (!_queue.IsDue)
+            if (!_queue.NeedsFlush)
                 return;
             TakeQueued();
         }
     }
 
-    // Moves the queued items to _pending, which must be empty.
+    // Moves the queued items to _pendingFrames, which must be empty.
     private void TakeQueued()
     {
-        IReadOnlyList<FrameBuffer> portions =
-            _queue.Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> progress, out MemberNotice[] notices);
+        IReadOnlyList<FrameBuffer> messageFrames =
+            _queue.Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> progress, out MemberNotice[] announcements);
         // The statement goes first, so that the peer can check this member's cluster before it accepts the messages.
-        if (_queue.TakeStatement() && _controlFrames.Format.HasIdentityInfo && _options.Register is { } register)
-            MemberIdentityInfo.Add(_controlFrames, register.IdentityInfoFor(_peer));
+        if (_queue.TakeIdentityUpdateRequest() && _controlFrames.Format.SupportsIdentityUpdates && _options.IdentityTracker is { } identityTracker)
+            MemberIdentityInfo.AddFrame(_controlFrames, identityTracker.IdentityInfoFor(_peer));
         if (progress.Count > 0)
-            ProgressFrame.Add(_controlFrames, progress);
-        foreach (MemberNotice notice in notices)
-            MembersFrame.Add(_controlFrames, notice);
-        foreach (RepairNotice notice in _queue.TakeRepairs())
+            AppliedIndexFrameCodec.Add(_controlFrames, progress);
+        foreach (MemberNotice message in announcements)
+            ConfigurationFrameCodec.Add(_controlFrames, message);
+        foreach (RepairNotice message in _queue.TakeRepairs())
         {
-            if (_controlFrames.Format.HasRepair)
-                RepairFrame.Add(_controlFrames, notice);
+            if (_controlFrames.Format.SupportsLogRepair)
+                LogRepairFrameCodec.Add(_controlFrames, message);
         }
-        foreach (AttestationNotice notice in _queue.TakeAttestations())
+        foreach (AttestationNotice message in _queue.TakeAttestations())
         {
-            if (_controlFrames.Format.HasAttestation)
-                AttestationFrame.Add(_controlFrames, notice);
+            if (_controlFrames.Format.SupportsAttestation)
+                AttestationFrameCodec.Add(_controlFrames, message);
         }
         foreach ((GroupId group, ReadOnlyMemory<byte> datagram) in _queue.TakeDatagrams())
         {
-            if (_controlFrames.Format.HasDatagrams)
-                DatagramFrame.Add(_controlFrames, group, datagram.Span);
+            if (_controlFrames.Format.SupportsDatagrams)
+                DatagramFrameCodec.Add(_controlFrames, group, datagram.Span);
         }
-        if (_queue.TakeKeepalive() && _controlFrames.Format.HasKeepalive && _controlFrames.Length == 0 && portions.Count == 0)
+        if (_queue.TakeKeepaliveRequest() && _controlFrames.Format.SupportsKeepalive && _controlFrames.Length == 0 && messageFrames.Count == 0)
             _controlFrames.Add(FrameKind.Keepalive, []);
         if (_controlFrames.Length > 0)
-            _pending.Enqueue(_controlFrames);
-        foreach (FrameBuffer portion in portions)
-            _pending.Enqueue(portion);
+            _pendingFrames.Enqueue(_controlFrames);
+        foreach (FrameBuffer frame in messageFrames)
+            _pendingFrames.Enqueue(frame);
     }
 
     // Ending a frame takes time, so it is done only just before sending.
     private void EndFrame(FrameBuffer frames, PeerConnection connection)
     {
-        if (frames.IsOpen)
+        if (frames.HasOpenFrame)
             frames.End(FrameKind.Messages, connection.Format, _options.CompressFromBytes);
     }
 
@@ -420,7 +424,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
 
     private void RemoveFirstPending()
     {
-        FrameBuffer first = _pending.Dequeue();
+        FrameBuffer first = _pendingFrames.Dequeue();
         _sentBytes = 0;
         if (first == _controlFrames)
             _controlFrames.Clear();

@@ -5,11 +5,11 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>The body of <see cref="FrameKind.SnapshotRequest"/>: the group, and the part of its snapshot that the requester already has.</summary>
 /// <param name="Group">The group.</param>
-/// <param name="AtLeast">The position that the snapshot must include.</param>
-/// <param name="Received">The part that remains from an earlier attempt. Its byte count is 0 if there is none.</param>
+/// <param name="MinimumPosition">The position that the snapshot must include.</param>
+/// <param name="ReceivedPrefix">The part that remains from an earlier attempt. Its byte count is 0 if there is none.</param>
 /// <param name="ReceivedChecksum">CRC-32C of that part.</param>
 /// <remarks><code>group: 8, term: 8, index: 8, identity held: 8, bytes held: 8, checksum of them: 4</code></remarks>
-internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLeast, SnapshotHolding Received, uint ReceivedChecksum)
+internal readonly record struct SnapshotRequest(GroupId Group, LogPosition MinimumPosition, SnapshotHolding ReceivedPrefix, uint ReceivedChecksum)
 {
     private const int BodyBytes = 44;
 
@@ -17,10 +17,10 @@ internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLea
     {
         byte[] body = new byte[BodyBytes];
         BinaryPrimitives.WriteInt64LittleEndian(body, Group.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), AtLeast.Term.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(16), AtLeast.Index.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(24), Received.Id);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(32), Received.Bytes);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), MinimumPosition.Term.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(16), MinimumPosition.Index.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(24), ReceivedPrefix.Id);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(32), ReceivedPrefix.Bytes);
         BinaryPrimitives.WriteUInt32LittleEndian(body.AsSpan(40), ReceivedChecksum);
         return body;
     }

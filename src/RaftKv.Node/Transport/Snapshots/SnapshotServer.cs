@@ -7,22 +7,22 @@ namespace RaftKv.Node.Transport;
 internal sealed class SnapshotServer : IDisposable
 {
     // At least this many bytes must be sent within each stall timeout.
-    private const int ProgressBytes = 64 * 1024;
+    private const int BytesPerDeadline = 64 * 1024;
 
     private const string StalledReason = "it did not read the state that it requested";
 
     private readonly TcpTransportOptions _options;
-    private readonly SnapshotRegistry? _registry;
-    private readonly RateLimit _rate;
-    private readonly StallTimeouts _timeouts;
+    private readonly SnapshotSessionRegistry? _registry;
+    private readonly ByteRateLimiter _rateLimiter;
+    private readonly StallTimeoutTracker _timeouts;
 
     public SnapshotServer(TcpTransportOptions options)
     {
         _options = options;
-        _timeouts = new StallTimeouts(options.SnapshotStallTimeout);
-        _rate = new RateLimit(options.SnapshotBytesPerSecondMax, options.Clock);
+        _timeouts = new StallTimeoutTracker(options.SnapshotStallTimeout);
+        _rateLimiter = new ByteRateLimiter(options.SnapshotBytesPerSecondMax, options.Clock);
         if (options.Snapshots is { } source)
-            _registry = new SnapshotRegistry(source, options);
+            _registry = new SnapshotSessionRegistry(source, options);
     }
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
@@ -30,7 +30,7 @@ internal sealed class SnapshotServer : IDisposable
     {
         using ConnectionDeadline deadline = new(_options.Clock, connection, _options.SnapshotStallTimeout, StalledReason);
         deadline.Start();
-        FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out byte[] body);
+        FrameStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameStatus.Done)
             return FrameReader.Describe(status);
         if (kind != FrameKind.SnapshotRequest || SnapshotRequest.Decode(body) is not { } request)
@@ -54,16 +54,16 @@ internal sealed class SnapshotServer : IDisposable
             return Refuse(connection, e.Message);
         }
         if (session is null)
-            return Refuse(connection, $"there is no state here that includes {request.AtLeast}");
+            return Refuse(connection, $"there is no state here that includes {request.MinimumPosition}");
         using ConnectionDeadline deadline = new(_options.Clock, connection, _timeouts.GetTimeout(request.Group), StalledReason);
         try
         {
             Send(connection, session, request, deadline, stopping);
-            FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out _);
+            FrameStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BytesMax, out FrameKind kind, out _);
             if (status == FrameStatus.Done && kind == FrameKind.SnapshotDone)
             {
                 _registry!.Close(peer, request.Group, connection);
-                _timeouts.Completed(request.Group);
+                _timeouts.OnCompleted(request.Group);
             }
             else if (!stopping.IsCancellationRequested)
             {
@@ -80,7 +80,7 @@ internal sealed class SnapshotServer : IDisposable
         finally
         {
             if (connection.CloseReason == StalledReason)
-                _timeouts.Stalled(request.Group);
+                _timeouts.OnStalled(request.Group);
             _registry!.KeepForResume(peer, request.Group, connection);
         }
     }
@@ -88,33 +88,33 @@ internal sealed class SnapshotServer : IDisposable
     private void Send(
         PeerConnection connection, SnapshotSession session, SnapshotRequest request, ConnectionDeadline deadline, CancellationToken stopping)
     {
-        long offset = session.Resume(request.Received, request.ReceivedChecksum);
+        long offset = session.GetResumeOffset(request.ReceivedPrefix, request.ReceivedChecksum);
         deadline.Start();
         FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.SnapshotHead, new SnapshotHead(session.Description, offset).Encode());
+        frames.Add(FrameKind.SnapshotHeader, new SnapshotTransferHeader(session.Description, offset).Encode());
         connection.Send(frames.Written.Span);
-        byte[] frame = new byte[SnapshotChunk.PrefixBytes + SnapshotChunk.BytesMax];
+        byte[] frame = new byte[SnapshotChunkCodec.PrefixBytes + SnapshotChunkCodec.BytesMax];
         while (true)
         {
             // Time spent reading and throttling does not count against the receiver.
             deadline.Stop();
-            int count = Read(session, connection, offset, frame.AsSpan(SnapshotChunk.PrefixBytes));
+            int count = Read(session, connection, offset, frame.AsSpan(SnapshotChunkCodec.PrefixBytes));
             if (count == 0)
                 break;
-            if (_rate.Reserve(count) is var wait && wait > TimeSpan.Zero)
-                Pause.For(wait, _options.Clock, stopping);
-            Span<byte> filled = frame.AsSpan(0, SnapshotChunk.PrefixBytes + count);
-            SnapshotChunk.Seal(filled, offset, connection.Format);
-            for (int at = 0; at < filled.Length; at += ProgressBytes)
+            if (_rateLimiter.Reserve(count) is var wait && wait > TimeSpan.Zero)
+                InterruptibleDelay.Wait(wait, _options.Clock, stopping);
+            Span<byte> filled = frame.AsSpan(0, SnapshotChunkCodec.PrefixBytes + count);
+            SnapshotChunkCodec.WritePrefix(filled, offset, connection.Format);
+            for (int at = 0; at < filled.Length; at += BytesPerDeadline)
             {
                 deadline.Start();
-                connection.Send(filled[at..Math.Min(filled.Length, at + ProgressBytes)]);
+                connection.Send(filled[at..Math.Min(filled.Length, at + BytesPerDeadline)]);
             }
             offset += count;
         }
         deadline.Start();
         frames.Clear();
-        frames.Add(FrameKind.SnapshotEnd, session.End!.Value.Encode());
+        frames.Add(FrameKind.SnapshotEnd, session.Trailer!.Value.Encode());
         connection.Send(frames.Written.Span);
     }
 
@@ -147,7 +147,7 @@ internal sealed class SnapshotServer : IDisposable
 
     private static string Refuse(PeerConnection connection, string reason)
     {
-        Refusal.Send(connection, connection.Format, reason);
+        HandshakeRefusal.Send(connection, connection.Format, reason);
         return reason;
     }
 }

@@ -17,22 +17,22 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
     public SnapshotDescription Description { get; } = reader.Description;
 
     /// <summary>The total length and checksum, or null until the end has been read once.</summary>
-    public SnapshotEnd? End { get; private set; }
+    public SnapshotTransferTrailer? Trailer { get; private set; }
 
     /// <summary>Changes the owner without waiting for a read in flight.</summary>
     public void TakeOver(object owner) => _owner = owner;
 
     /// <summary>Returns the offset to resume from: the end of the receiver's bytes if they are a prefix of this snapshot, and otherwise 0.</summary>
-    public long Resume(SnapshotHolding received, uint checksum)
+    public long GetResumeOffset(SnapshotHolding received, uint checksum)
     {
         if (received.Id != Description.Id || received.Bytes == 0)
             return 0;
         lock (_lock)
         {
-            if (End is { } end && end.Length == received.Bytes)
-                return end.Checksum == checksum ? received.Bytes : 0;
-            long chunks = received.Bytes / SnapshotChunk.BytesMax;
-            bool isKnown = received.Bytes % SnapshotChunk.BytesMax == 0 && chunks <= _checksums.Count;
+            if (Trailer is { } trailer && trailer.Length == received.Bytes)
+                return trailer.Checksum == checksum ? received.Bytes : 0;
+            long chunks = received.Bytes / SnapshotChunkCodec.BytesMax;
+            bool isKnown = received.Bytes % SnapshotChunkCodec.BytesMax == 0 && chunks <= _checksums.Count;
             return isKnown && _checksums[(int)chunks - 1] == checksum ? received.Bytes : 0;
         }
     }
@@ -45,11 +45,11 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
             if (_disposed || _owner != owner)
                 return null;
             int count = reader.Read(offset, chunk);
-            int number = (int)(offset / SnapshotChunk.BytesMax);
-            if (count > 0 && number == _checksums.Count)
-                _checksums.Add(Crc32C.Compute(number == 0 ? 0 : _checksums[number - 1], chunk[..count]));
+            int chunkIndex = (int)(offset / SnapshotChunkCodec.BytesMax);
+            if (count > 0 && chunkIndex == _checksums.Count)
+                _checksums.Add(Crc32C.Compute(chunkIndex == 0 ? 0 : _checksums[chunkIndex - 1], chunk[..count]));
             if (count < chunk.Length)
-                End ??= new SnapshotEnd(offset + count, _checksums.Count == 0 ? Crc32C.Compute([]) : _checksums[^1]);
+                Trailer ??= new SnapshotTransferTrailer(offset + count, _checksums.Count == 0 ? Crc32C.Compute([]) : _checksums[^1]);
             return count;
         }
     }

@@ -12,36 +12,38 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Runs a node's <see cref="PeerFinder"/> with real sockets, DNS, files and time. Thread-safe.</summary>
-internal sealed class DiscoveryWorker : IPeerFinderHost, IProbeReceiver
+internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 {
     private readonly Lock _lock = new();
     private readonly RaftNodeOptions _options;
     private readonly IStorageDirectory _directory;
     private readonly HostServices _host;
-    private readonly ClusterConflicts _conflicts;
-    private readonly PeerResolver _lookUp;
-    private readonly PeerReport? _binding;
+    private readonly ClusterConflictReporter _conflicts;
+    private readonly PeerResolver _resolver;
+    private readonly PeerReport? _storedBootstrapProposal;
 
     // Probes and lookups block, so each runs on a thread that exits afterwards.
     private readonly WorkerPool _threads;
-    private DiscoveryContext? _node;
+    private DiscoveryContext? _context;
 
     // Null before Start and after Stop.
     private volatile PeerFinder? _finder;
     private int _isTicking;
 
     /// <exception cref="Storage.StorageCorruptException">The node's binding file is damaged.</exception>
-    public DiscoveryWorker(RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host, ClusterConflicts conflicts)
+    public DiscoveryWorker(
+        RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host, ClusterConflictReporter conflicts)
     {
         (_options, _directory, _host, _conflicts) = (options, directory, host, conflicts);
         IPEndPoint? listenEndPoint = (IPEndPoint?)listener?.LocalEndPoint;
-        bool isDual = listener is { AddressFamily: AddressFamily.InterNetworkV6, DualMode: true }
+        bool isDualStack = listener is { AddressFamily: AddressFamily.InterNetworkV6, DualMode: true }
             && listenEndPoint!.Address.Equals(IPAddress.IPv6Any);
-        EndPoint? localAddress = options.Address ?? (listenEndPoint is null || PeerList.IsWildcard(listenEndPoint.Address) ? null : listenEndPoint);
+        EndPoint? localAddress = options.Address
+            ?? (listenEndPoint is null || StaticPeerSource.IsWildcard(listenEndPoint.Address) ? null : listenEndPoint);
         Address = localAddress is null ? "" : MemberEndPoint.Format(localAddress);
-        _lookUp = new PeerResolver(options.PeerSource ?? options.PeerList!, isDual ? null : listenEndPoint?.AddressFamily, host.Time);
-        _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContacts.CountMax) { IdleMax = 0 };
-        _binding = BindingFile.Read(directory);
+        _resolver = new PeerResolver(options.PeerSource ?? options.PeerList!, isDualStack ? null : listenEndPoint?.AddressFamily, host.Time);
+        _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContactTable.CountMax) { IdleThreadsMax = 0 };
+        _storedBootstrapProposal = BootstrapProposalFile.Read(directory);
     }
 
     /// <inheritdoc cref="PeerFinderOptions.Address"/>
@@ -54,30 +56,30 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IProbeReceiver
 
     bool IPeerFinderHost.IsRepairing => Group.Status is { IsRepairing: true } or { IsRebuilding: true };
 
-    bool IPeerFinderHost.HasCommittedIdentity => _node!.HasCommittedIdentity();
+    bool IPeerFinderHost.HasCommittedIdentity => _context!.HasCommittedIdentity();
 
-    long IPeerFinderHost.Incarnation => _node!.Incarnation();
+    long IPeerFinderHost.Incarnation => _context!.Incarnation();
 
-    private IHostedGroup Group => _node!.Group;
+    private IHostedGroup Group => _context!.Group;
 
-    public void Start(DiscoveryContext node)
+    public void Start(DiscoveryContext context)
     {
         PeerFinderOptions options = new()
         {
             Self = _options.NodeId,
             RunId = ThreadScheduler.Instance.NextRandom(),
-            Voters = _options.Voters,
+            InitialVoterCount = _options.Voters,
             MayBootstrap = _options.MayFound,
-            ListedPeers = _options.PeerSource is null ? _options.PeerList!.Entries.Count : 0,
+            ListedPeerCount = _options.PeerSource is null ? _options.PeerList!.Entries.Count : 0,
             Zone = _options.Zone,
-            Ordinal = HostOrdinal.Of(Environment.MachineName),
+            Ordinal = PodOrdinalParser.Parse(Environment.MachineName),
             Formats = _options.Formats,
             ActivatesFormats = _options.ActivatesFormats,
             Address = Address,
             IsAddressConfigured = _options.Address is not null,
-            StoredBinding = _binding,
+            StoredBinding = _storedBootstrapProposal,
         };
-        _node = node;
+        _context = context;
         _finder = new PeerFinder(options, this, new SplittableRandom((ulong)ThreadScheduler.Instance.NextRandom()));
         WithFinder(static finder => finder.Step());
     }
@@ -117,17 +119,17 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IProbeReceiver
         return response;
     }
 
-    bool IPeerFinderHost.IsConnected(NodeId peer) => _node!.Transport.PeerFormats.ContainsKey(peer);
+    bool IPeerFinderHost.IsConnected(NodeId peer) => _context!.Transport.PeerFormats.ContainsKey(peer);
 
-    void IPeerFinderHost.LookUp() => _threads.Add(() =>
+    void IPeerFinderHost.StartLookup() => _threads.Add(() =>
     {
-        (IReadOnlyList<string> addresses, string failure) = _lookUp.Find(_node!.Stopping);
+        (IReadOnlyList<string> addresses, string failure) = _resolver.Find(_context!.Stopping);
         WithFinder(finder => finder.OnLookupCompleted(addresses, failure));
     });
 
     void IPeerFinderHost.SendProbe(string address, PeerReport request) => _threads.Add(() =>
     {
-        (PeerReport? response, string text) = _node!.Transport.Probes.Probe(EndPointOf(address), request, _node.Stopping);
+        (PeerReport? response, string text) = _context!.Transport.Probes.Probe(EndPointOf(address), request, _context.Stopping);
         WithFinder(finder =>
         {
             if (response is null)
@@ -137,32 +139,33 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IProbeReceiver
         });
     });
 
-    void IPeerFinderHost.Bind(PeerReport report) => BindingFile.Write(_directory, report);
+    void IPeerFinderHost.PersistBinding(PeerReport report) => BootstrapProposalFile.Write(_directory, report);
 
-    void IPeerFinderHost.Bootstrap(Configuration proposal) => _host.WorkThreads.Add(() => _node!.Post(new BootstrapInput(proposal)));
+    void IPeerFinderHost.Bootstrap(Configuration proposal) => _host.WorkThreads.Add(() => _context!.Post(new BootstrapInput(proposal)));
 
-    void IPeerFinderHost.Change(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
+    void IPeerFinderHost.SubmitChange(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
     {
         // A failure is safe to ignore: a replica that was not added asks again, and an unrecorded address is discovered again.
-        Task changed = Group.ChangeAsync(change);
-        await changed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        WithFinder(finder => finder.ChangeEnded(changed.IsCompletedSuccessfully));
+        Task changeTask = Group.ChangeMembershipAsync(change);
+        await changeTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        WithFinder(finder => finder.OnChangeCompleted(changeTask.IsCompletedSuccessfully));
     });
 
-    void IPeerFinderHost.Connect(IReadOnlyDictionary<NodeId, string> peers) =>
-        _node!.Transport.UpdatePeers(peers.ToDictionary(static peer => peer.Key, static peer => EndPointOf(peer.Value)));
+    void IPeerFinderHost.SetPeers(IReadOnlyDictionary<NodeId, string> peers) =>
+        _context!.Transport.UpdatePeers(peers.ToDictionary(static peer => peer.Key, static peer => EndPointOf(peer.Value)));
 
-    void IPeerFinderHost.Log(DiscoveryEvent kind, string message)
+    void IPeerFinderHost.Log(DiscoveryLogKind kind, string message)
     {
-        if (kind == DiscoveryEvent.Decided)
+        if (kind == DiscoveryLogKind.Decided)
             DiscoveryLog.Decided(_host.Logger, _options.NodeId, message);
         else
             DiscoveryLog.Waits(_host.Logger, _options.NodeId, message);
     }
 
-    void IPeerFinderHost.ReportClusterMismatch(PeerReport first, PeerReport other) => _conflicts.ReportClusters(first, other);
+    void IPeerFinderHost.ReportClusterMismatch(PeerReport first, PeerReport other) => _conflicts.ReportClusterMismatch(first, other);
 
-    void IPeerFinderHost.ReportDuplicate(PeerReport other) => _conflicts.ReportDuplicate($"the other one is at {other.Address}", isProbed: true);
+    void IPeerFinderHost.ReportDuplicate(PeerReport other) =>
+        _conflicts.ReportDuplicate($"the other one is at {other.Address}", wasFoundByProbe: true);
 
     private static EndPoint EndPointOf(string address) =>
         MemberEndPoint.TryParse(address, out EndPoint? parsed) ? parsed : throw new FormatException($"'{address}' is not a valid member address.");
@@ -180,7 +183,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IProbeReceiver
             catch (Exception e)
             {
                 _finder = null;
-                _host.WorkThreads.Add(() => _node!.Post(new FaultInput(StopReasons.From(e))));
+                _host.WorkThreads.Add(() => _context!.Post(new FaultInput(StopReasons.From(e))));
             }
         }
     }

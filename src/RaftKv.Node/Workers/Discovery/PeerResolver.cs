@@ -9,7 +9,7 @@ namespace RaftKv.Node.Workers;
 /// <param name="time">The clock.</param>
 internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, TimeProvider time)
 {
-    private const int FailureLengthMax = 500;
+    private const int FailureMessageLengthMax = 500;
     private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(5);
 
     // A call that ignores cancellation is awaited again, so a hung source leaks one call instead of one per lookup.
@@ -44,7 +44,7 @@ internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, Ti
             failure = $"PeerSource failed ({reason})";
         }
 
-        return (addresses, failure.Length > FailureLengthMax ? failure[..FailureLengthMax] : failure);
+        return (addresses, failure.Length > FailureMessageLengthMax ? failure[..FailureMessageLengthMax] : failure);
     }
 
     private IReadOnlyList<EndPoint> QuerySource(CancellationToken token)

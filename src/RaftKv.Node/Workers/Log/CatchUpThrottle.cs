@@ -9,23 +9,23 @@ namespace RaftKv.Node.Workers;
 internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
 {
     /// <summary>The allowed read rate, as a multiple of the live write rate.</summary>
-    public const int LiveFactor = 8;
+    public const int WriteRateMultiplier = 8;
 
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(0.5);
 
     private readonly Lock _lock = new();
     private long _windowStart = time.GetTimestamp();
-    private long _written;
+    private long _bytesWrittenInWindow;
     private double _writtenPerSecond;
 
     // The timestamp at which all bytes granted so far are within the rate.
-    private long _freeAt = time.GetTimestamp();
+    private long _nextSendAllowedAt = time.GetTimestamp();
 
     /// <summary>Records bytes that the log has written for any group.</summary>
     public void RecordWrite(long bytes)
     {
         lock (_lock)
-            _written += bytes;
+            _bytesWrittenInWindow += bytes;
     }
 
     /// <summary>Accounts for bytes that were read, and returns how long to delay sending them.</summary>
@@ -36,10 +36,10 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
         lock (_lock)
         {
             long now = time.GetTimestamp();
-            Measure(now);
-            double rate = Math.Max(bytesPerSecondMin, LiveFactor * _writtenPerSecond);
-            _freeAt = Math.Max(_freeAt, now) + (long)(bytes / rate * time.TimestampFrequency);
-            return time.GetElapsedTime(now, _freeAt);
+            UpdateWriteRate(now);
+            double rate = Math.Max(bytesPerSecondMin, WriteRateMultiplier * _writtenPerSecond);
+            _nextSendAllowedAt = Math.Max(_nextSendAllowedAt, now) + (long)(bytes / rate * time.TimestampFrequency);
+            return time.GetElapsedTime(now, _nextSendAllowedAt);
         }
     }
 
@@ -47,15 +47,15 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
     public ValueTask ThrottleAsync(long bytes)
     {
         TimeSpan wait = Reserve(bytes);
-        return wait > TimeSpan.Zero ? Pause.ForAsync(wait, time, CancellationToken.None) : ValueTask.CompletedTask;
+        return wait > TimeSpan.Zero ? InterruptibleDelay.WaitAsync(wait, time, CancellationToken.None) : ValueTask.CompletedTask;
     }
 
-    private void Measure(long now)
+    private void UpdateWriteRate(long now)
     {
         TimeSpan elapsed = time.GetElapsedTime(_windowStart, now);
         if (elapsed < Window)
             return;
-        _writtenPerSecond = _written / elapsed.TotalSeconds;
-        (_written, _windowStart) = (0, now);
+        _writtenPerSecond = _bytesWrittenInWindow / elapsed.TotalSeconds;
+        (_bytesWrittenInWindow, _windowStart) = (0, now);
     }
 }

@@ -14,9 +14,9 @@ namespace RaftKv.Node.Workers;
 /// timer. Votes and acknowledgements are sent from here, right after the flush that makes them durable.
 /// </summary>
 /// <remarks>
-/// The queue holds Readys, whose size the host's <see cref="EntryMemory"/> bounds, and at most one release and one snapshot installation per group. A
-/// failed write ends the queue: nothing after it is acknowledged, and the host faults. A write that finds the disk full has changed nothing, so it is
-/// retried until there is space. To the cores, that looks like a hung disk.
+/// The queue holds Readys, whose size the host's <see cref="EntryMemoryLimiter"/> bounds, and at most one release and one snapshot installation per
+/// group. A failed write ends the queue: nothing after it is acknowledged, and the host faults. A write that finds the disk full has changed nothing,
+/// so it is retried until there is space. To the cores, that looks like a hung disk.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The cancellation source has neither a timer nor a handle to release.")]
 internal sealed class DiskWorker
@@ -25,11 +25,11 @@ internal sealed class DiskWorker
     private const long WriteBytesMax = 8 * 1024 * 1024;
 
     // The interval between retries of a write that found the disk full.
-    private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan DiskFullRetryDelay = TimeSpan.FromSeconds(0.5);
 
     private readonly ITransport _transport;
     private readonly NodeMetrics _metrics;
-    private readonly SlowFlushWarning _slowFlushes;
+    private readonly SlowFlushLogger _slowFlushes;
     private readonly WorkQueue<LogJob> _jobs;
     private readonly WalBatch _batch = new();
     private readonly List<GroupLogSink> _groupsInBatch = [];
@@ -42,41 +42,41 @@ internal sealed class DiskWorker
     private volatile TaskCompletionSource _diskFull = new();
 
     // Owned by the loop.
-    private bool _mustBegin;
+    private bool _needsScheduling;
 
     public DiskWorker(
         Executor thread,
         WriteAheadLog log,
         ITransport transport,
         NodeMetrics metrics,
-        SlowFlushWarning slowFlushes,
+        SlowFlushLogger slowFlushes,
         CatchUpThrottle throttle,
         TimeProvider time,
         Action<string?> spaceChanged,
-        Action<Exception> failed)
+        Action<Exception> onError)
     {
         (_thread, _time, _slowFlushes) = (thread, time, slowFlushes);
         _spaceChanged = spaceChanged;
         _append = () =>
         {
-            slowFlushes.Begin();
+            slowFlushes.OnFlushStarted();
             log.Append(_batch);
         };
         _reserveSpace = () => ReserveSpace(log);
         Throttle = throttle;
         _metrics = metrics;
         _transport = transport;
-        _jobs = new WorkQueue<LogJob>(thread, WriteAsync, failed);
+        _jobs = new WorkQueue<LogJob>(thread, WriteAsync, onError);
     }
 
     /// <summary>Throttles reads for lagging members.</summary>
     public CatchUpThrottle Throttle { get; }
 
     /// <summary>How many jobs wait.</summary>
-    public int Waiting => _jobs.QueueLength;
+    public int QueueLength => _jobs.QueueLength;
 
     /// <summary>Whether a write is waiting for disk space.</summary>
-    public bool IsFull => _diskFull.Task.IsCompleted;
+    public bool IsDiskFull => _diskFull.Task.IsCompleted;
 
     public Task StopAsync()
     {
@@ -84,18 +84,18 @@ internal sealed class DiskWorker
         return _jobs.StopAsync();
     }
 
-    /// <summary>Queues a Ready for writing. Called by the loop, which then calls <see cref="Begin"/>.</summary>
-    public void Persist(GroupLogSink group, Ready ready) => _mustBegin |= _jobs.Enqueue(new LogJob(group, ready, null));
+    /// <summary>Queues a Ready for writing. Called by the loop, which then calls <see cref="StartQueuedWrites"/>.</summary>
+    public void Persist(GroupLogSink group, Ready ready) => _needsScheduling |= _jobs.EnqueueWithoutScheduling(new LogJob(group, ready, null));
 
     /// <summary>
     /// Starts writing what <see cref="Persist"/> has queued. The loop calls it after sending the messages that do not wait for the disk. The woken
     /// thread may take the loop's CPU, and followers would otherwise get their entries only after the leader's own write.
     /// </summary>
-    public void Begin()
+    public void StartQueuedWrites()
     {
-        if (!_mustBegin)
+        if (!_needsScheduling)
             return;
-        _mustBegin = false;
+        _needsScheduling = false;
         _jobs.Schedule();
     }
 
@@ -116,7 +116,7 @@ internal sealed class DiskWorker
         TaskCompletionSource drained = new();
         Enqueue(group, drained.SetResult);
         done = drained.Task;
-        return Task.WhenAny(done, _jobs.Ended, _diskFull.Task);
+        return Task.WhenAny(done, _jobs.Completion, _diskFull.Task);
     }
 
     // A full disk is ignored here, because the next write reports it and waits.
@@ -170,10 +170,10 @@ internal sealed class DiskWorker
             {
                 if (_diskFull.TrySetResult())
                     _spaceChanged(e.Message);
-                await _thread.PauseAsync(RetryPause, _time, _stopping.Token).InPlace();
+                await _thread.PauseAsync(DiskFullRetryDelay, _time, _stopping.Token).InPlace();
             }
         }
-        if (!IsFull)
+        if (!IsDiskFull)
             return;
         _diskFull = new TaskCompletionSource();
         _spaceChanged(null);
@@ -184,12 +184,12 @@ internal sealed class DiskWorker
         _batch.Clear();
         foreach (GroupLogSink group in _groupsInBatch)
             group.Stage(_batch);
-        long start = _metrics.Start();
+        long start = _metrics.GetStartTimestamp();
         await RetryWhileDiskFullAsync(_append).InPlace();
         if (!_batch.IsEmpty)
             await _thread.WaitForFlushAsync().InPlace();
-        _slowFlushes.Flushed();
-        _metrics.Written(_batch.Bytes, start);
+        _slowFlushes.OnFlushCompleted();
+        _metrics.RecordLogWrite(_batch.Bytes, start);
         Throttle.RecordWrite(_batch.Bytes);
         foreach (GroupLogSink group in _groupsInBatch)
             group.SendAfterPersist(_transport);

@@ -15,23 +15,23 @@ internal sealed class GroupLogSink(
     DiskWorker disk,
     EntryStore store,
     ITransport transport,
-    ReadBudget readBudget,
-    CommitTimer timer,
+    LogReadLimiter readLimiter,
+    CommitLatencyTracker timer,
     StatusPublisher publisher,
     Scheduler scheduler,
     Action<NodeInput> post) : ILogSink
 {
     private readonly List<Ready> _readys = [];
-    private readonly PeerReads _peerReads = new(disk.Throttle);
-    private WalBatch? _staged;
+    private readonly CatchUpReadTracker _peerReads = new(disk.Throttle);
+    private WalBatch? _stagedBatch;
 
     /// <summary>Null outside a simulation.</summary>
-    public INodeProbe? Probe { get; init; }
+    public INodeTestHooks? Probe { get; init; }
 
     public void Persist(Ready ready)
     {
-        Probe?.Persisting(ready);
-        timer.Queued(ready);
+        Probe?.BeforePersist(ready);
+        timer.OnQueued(ready);
         disk.Persist(this, ready);
     }
 
@@ -81,8 +81,8 @@ internal sealed class GroupLogSink(
 
     public void BeginAnew(LogPosition machine) => disk.Enqueue(this, () =>
     {
-        string lost = store.Repair.Damage.Places;
-        publisher.OnLogDiscarded(lost, store.Repair.BeginAnew(scheduler.NextRandom(), machine));
+        string damageDescription = store.Repair.Damage.Places;
+        publisher.OnLogDiscarded(damageDescription, store.Repair.BeginAnew(scheduler.NextRandom(), machine));
         post(new RepairDoneInput(store.Repair.Damage));
     });
 
@@ -93,24 +93,24 @@ internal sealed class GroupLogSink(
         bool isForPeer = IsForPeer(range);
         if (!isForPeer || _peerReads.TryBegin(range.First))
         {
-            readBudget.Threads.Add(() => _ = ReadAsync(range, isForPeer));
+            readLimiter.Threads.Add(() => _ = ReadAsync(range, isForPeer));
         }
     }
 
     /// <summary>Adds a Ready to the next write. Returns true for the first one.</summary>
     public bool AddToBatch(Ready ready)
     {
-        Invariant.Check(_staged is null && (_readys.Count == 0 || ready.Number > _readys[^1].Number));
+        Invariant.Check(_stagedBatch is null && (_readys.Count == 0 || ready.Number > _readys[^1].Number));
         _readys.Add(ready);
         return _readys.Count == 1;
     }
 
-    public void Stage(WalBatch batch) => store.Stage(_readys, _staged = batch);
+    public void Stage(WalBatch batch) => store.Stage(_readys, _stagedBatch = batch);
 
     /// <summary>Sends the votes and acknowledgements that waited for the write to be durable.</summary>
     public void SendAfterPersist(ITransport transport)
     {
-        Invariant.Check(_staged is { IsDurable: true });
+        Invariant.Check(_stagedBatch is { IsDurable: true });
         foreach (Ready ready in _readys)
         {
             foreach (Message message in ready.SendAfterPersist.Span)
@@ -121,23 +121,23 @@ internal sealed class GroupLogSink(
     /// <summary>Notifies the driver that the write is durable and its messages have been sent.</summary>
     public void OnWritten()
     {
-        Invariant.Check(_staged is { IsDurable: true });
-        _staged = null;
-        long last = _readys[^1].Number;
+        Invariant.Check(_stagedBatch is { IsDurable: true });
+        _stagedBatch = null;
+        long lastReadyNumber = _readys[^1].Number;
         _readys.Clear();
-        post(new PersistedInput(last));
+        post(new PersistedInput(lastReadyNumber));
     }
 
     // A read error faults only this group.
     private async Task ReadAsync(LogRange range, bool isForPeer)
     {
-        await readBudget.EnterAsync(isForPeer).ConfigureAwait(true);
+        await readLimiter.EnterAsync(isForPeer).ConfigureAwait(true);
         long bytes = 0;
         try
         {
-            ReadOnlyMemory<Entry> entries = store.Read(range with { BytesMax = Math.Min(range.BytesMax, readBudget.PageBytes) });
+            ReadOnlyMemory<Entry> entries = store.Read(range with { BytesMax = Math.Min(range.BytesMax, readLimiter.BytesPerRead) });
             bytes = BytesOf(entries.Span);
-            readBudget.Reserve(bytes);
+            readLimiter.Reserve(bytes);
             if (isForPeer)
                 await _peerReads.EndAsync(range.First, bytes).ConfigureAwait(true);
             post(new LogReadInput(range, entries));
@@ -148,7 +148,7 @@ internal sealed class GroupLogSink(
         }
         finally
         {
-            readBudget.Leave(isForPeer, bytes);
+            readLimiter.Leave(isForPeer, bytes);
         }
     }
 

@@ -6,22 +6,23 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Runs one group on the loop: feeds its driver, publishes its status and signals its end. Only the loop calls it.</summary>
-/// <param name="open">Creates a driver from the log: at startup, and again after a repair or rebuild.</param>
-/// <param name="beginApply">See <see cref="GroupMachine.BeginApply"/>.</param>
+/// <param name="createDriver">Creates a driver from the log: at startup, and again after a repair or rebuild.</param>
+/// <param name="beginApply">See <see cref="StateMachineRunner.BeginApply"/>.</param>
 /// <param name="publisher">Publishes the group's status.</param>
-/// <param name="proposals">Bounds the proposals.</param>
-/// <param name="lease">The clock for lease reads, or null if they are disabled.</param>
-/// <param name="entries">Divides the memory for entries among the cores.</param>
+/// <param name="proposalLimiter">Bounds the proposals.</param>
+/// <param name="leaseClock">The clock for lease reads, or null if they are disabled.</param>
+/// <param name="entryMemory">Divides the memory for entries among the cores.</param>
 /// <param name="probe">Null outside a simulation.</param>
 internal sealed class GroupRunner(
-    Func<NodeDriver> open, Func<bool, IInlineWork?> beginApply, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease,
-    EntryMemory entries, INodeProbe? probe = null)
+    Func<NodeDriver> createDriver, Func<bool, IInlinableWorkItem?> beginApply, StatusPublisher publisher, AdaptiveRequestLimiter proposalLimiter,
+    LeaderLeaseClock? leaseClock,
+    EntryMemoryLimiter entryMemory, INodeTestHooks? probe = null)
 {
     // An idle group republishes its status this often, to refresh the state of its peers. The interval deliberately differs from the usual election
     // timeout, because a leader resets its peers' activity flags at each timeout.
-    private const int QuietTicksMax = 7;
+    private const int StatusRefreshTicks = 7;
 
-    private const long DueTicksMax = 20_000;
+    private const long MissedTicksMax = 20_000;
 
     // A quiesced group gets its ticks in batches. They cause no work there, and visiting thousands of groups on every tick would cost more than
     // everything else that they do.
@@ -30,8 +31,8 @@ internal sealed class GroupRunner(
     private readonly RecoveryTracker _recovery = new();
     private readonly TaskCompletionSource _stopped = new();
     private readonly TaskCompletionSource _handedOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private NodeDriver _driver = open();
-    private DrainInput? _drain;
+    private NodeDriver _driver = createDriver();
+    private DrainStartedInput? _drainRequest;
     private int _ticksSincePublished;
 
     // Whether the last pump found the group quiesced, and no input has been handled since.
@@ -42,7 +43,7 @@ internal sealed class GroupRunner(
     // Whether any input other than a tick has arrived since the status was last published.
     private bool _hadInput;
 
-    private GroupEntryUsage _memoryUsage;
+    private GroupMemoryUsage _memoryUsage;
     private EntryLimits _limits;
 
     /// <summary>The current driver. Only the loop may use it.</summary>
@@ -52,10 +53,10 @@ internal sealed class GroupRunner(
     public bool HasWork { get; private set; }
 
     /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
-    public bool WaitsForMemory => entries.IsReduced(in _limits) && _driver is { IsHeldBack: true, StopReason: null };
+    public bool WaitsForMemory => entryMemory.IsApplyLimitReduced(in _limits) && _driver is { IsHeldBack: true, StopReason: null };
 
     /// <summary>Whether the group is in the loop's queue of groups that wait for memory.</summary>
-    public bool IsInWaitQueue { get; set; }
+    public bool IsInMemoryWaitQueue { get; set; }
 
     /// <summary>Why the driver stopped, or null while it runs.</summary>
     public RaftKvException? StopReason => _driver.StopReason;
@@ -79,7 +80,7 @@ internal sealed class GroupRunner(
             return;
         }
         (HasWork, _isQuiesced) = (true, false);
-        _drain ??= input as DrainInput;
+        _drainRequest ??= input as DrainStartedInput;
         for (; _deferredTicks > 0; _deferredTicks--)
             Dispatch(TickInput.Instance);
         Dispatch(input);
@@ -87,13 +88,13 @@ internal sealed class GroupRunner(
 
     /// <summary>Dispatches the work that results from the inputs.</summary>
     /// <returns>A quick command that the caller must apply or schedule, or null.</returns>
-    public IInlineWork? Pump()
+    public IInlinableWorkItem? Pump()
     {
         HasWork = false;
         // Restart the clock before a new leader sends its first message, so that its lease never starts later than the followers' promises not to
         // vote.
         if (_driver.Role != Role.Leader)
-            lease?.Restart();
+            leaseClock?.Restart();
         try
         {
             ApplyMemoryLimits();
@@ -108,15 +109,15 @@ internal sealed class GroupRunner(
         ReportMemoryUsage();
         _recovery.Update(_driver);
         bool stopped = _driver.StopReason is not null;
-        IInlineWork? quick = beginApply(stopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
-        RaftStatus last = publisher.Status.Raft;
+        IInlinableWorkItem? inlineWork = beginApply(stopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
+        RaftStatus lastStatus = publisher.Status.Raft;
         bool hasChanged = publisher.Status is var published
             && (published.IsRebuilding != _driver.IsRebuilding || published.IsStateDisputed != _driver.IsStateDisputed
                 || published.NotReadyReason != _driver.NotReadyReason || published.Health != _driver.Health);
-        _isQuiesced = lease is null && _driver.IsAtRest;
-        bool becameQuiesced = _isQuiesced && !last.IsQuiesced;
+        _isQuiesced = leaseClock is null && _driver.IsAtRest;
+        bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
         if (_mustPublish || publisher.IsOutdated || hasChanged || becameQuiesced || stopped
-            || last.Role != _driver.Role || last.Leader != _driver.Leader)
+            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader)
         {
             Publish();
         }
@@ -125,7 +126,7 @@ internal sealed class GroupRunner(
             _handedOver.SetResult();
         if (stopped)
             _stopped.TrySetResult();
-        return quick;
+        return inlineWork;
     }
 
     public void Publish()
@@ -154,9 +155,9 @@ internal sealed class GroupRunner(
     {
         if (input is TickInput)
         {
-            RaftNodeStatus last = publisher.Status;
-            _mustPublish |= (++_ticksSincePublished >= QuietTicksMax && MayHaveChanged(last)) || HasChangedSince(last);
-            proposals.Adapt(_driver.IsBehind);
+            RaftNodeStatus lastStatus = publisher.Status;
+            _mustPublish |= (++_ticksSincePublished >= StatusRefreshTicks && MayHaveChanged(lastStatus)) || HasChangedSince(lastStatus);
+            proposalLimiter.AdjustLimits(_driver.IsBehind);
         }
         else
         {
@@ -165,9 +166,9 @@ internal sealed class GroupRunner(
         try
         {
             ApplyMemoryLimits();
-            probe?.Handling(input);
-            if (lease is not null && _driver.Role == Role.Leader)
-                HandleInLease(input, lease);
+            probe?.BeforeHandle(input);
+            if (leaseClock is not null && _driver.Role == Role.Leader)
+                HandleWithLeaseClock(input, leaseClock);
             else
                 _driver.Handle(input);
         }
@@ -181,40 +182,41 @@ internal sealed class GroupRunner(
     // Called before each input, because other groups may have taken memory since.
     private void ApplyMemoryLimits()
     {
-        _limits = entries.LimitsFor(in _memoryUsage);
+        _limits = entryMemory.LimitsFor(in _memoryUsage);
         _driver.Limit(probe?.Intercept(in _limits) ?? _limits);
     }
 
     // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
     private void ReportMemoryUsage() =>
-        entries.Report(ref _memoryUsage, _driver.StopReason is null ? new GroupEntryUsage(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
+        entryMemory.UpdateUsage(
+            ref _memoryUsage, _driver.StopReason is null ? new GroupMemoryUsage(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
 
     private void RestartAfterRepair()
     {
-        _driver = open();
+        _driver = createDriver();
         _mustPublish = true;
-        if (_drain is not null)
-            _driver.Handle(_drain);
+        if (_drainRequest is not null)
+            _driver.Handle(_drainRequest);
         _driver.Pump();
     }
 
     // With lease reads, the number of ticks comes from the clock and not from the timer, which misses ticks while the process is paused.
-    private void HandleInLease(NodeInput input, LeaseClock clock)
+    private void HandleWithLeaseClock(NodeInput input, LeaderLeaseClock clock)
     {
         // Cap the ticks. More would change nothing, because a leader steps down after an election timeout without responses.
-        long due = Math.Min(clock.TakeDue(), DueTicksMax);
-        for (long i = 0; i < due; i++)
+        long dueTicks = Math.Min(clock.TakeElapsedTicks(), MissedTicksMax);
+        for (long i = 0; i < dueTicks; i++)
             _driver.Handle(TickInput.Instance);
         if (input is not TickInput)
             _driver.Handle(input);
     }
 
     // On a leader, time alone changes which peers count as active, until the group quiesces.
-    private bool MayHaveChanged(RaftNodeStatus last) => _hadInput || (_driver.Role == Role.Leader && !last.Raft.IsQuiesced);
+    private bool MayHaveChanged(RaftNodeStatus lastStatus) => _hadInput || (_driver.Role == Role.Leader && !lastStatus.Raft.IsQuiesced);
 
-    private bool HasChangedSince(RaftNodeStatus last) =>
-        last.Raft.Term != _driver.Term || last.Raft.Commit != _driver.Commit || last.Applied != _driver.Applied
-        || last.PendingProposals != _driver.PendingProposals || last.PendingReads != _driver.PendingReads;
+    private bool HasChangedSince(RaftNodeStatus lastStatus) =>
+        lastStatus.Raft.Term != _driver.Term || lastStatus.Raft.Commit != _driver.Commit || lastStatus.Applied != _driver.Applied
+        || lastStatus.PendingProposals != _driver.PendingProposals || lastStatus.PendingReads != _driver.PendingReads;
 
     // An exception here is a bug. It stops the group but not the process.
     private void Fault(Exception error) => _driver.Stop(StopReasons.From(error));

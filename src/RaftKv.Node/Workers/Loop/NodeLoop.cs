@@ -20,7 +20,7 @@ namespace RaftKv.Node.Workers;
 /// <para>Each source bounds its share of the queue: requests by the groups' limits, worker results by the work submitted, ticks to one, and messages
 /// by the host's memory budget, which makes connections wait.</para>
 /// </remarks>
-internal sealed class NodeLoop : IPoolWork
+internal sealed class NodeLoop : IPoolWorkItem
 {
     // The memory that a message uses in addition to its encoded size.
     private const int MessageOverheadBytes = 256;
@@ -39,34 +39,34 @@ internal sealed class NodeLoop : IPoolWork
 
     // Reused for each delivery. A driver may retain messages, but never their list.
     private readonly List<Message> _groupMessages = [];
-    private readonly MessagesInput _delivery;
-    private readonly MemoryShare _received;
-    private readonly EntryMemory _entries;
+    private readonly MessagesInput _reusedMessagesInput;
+    private readonly MemoryQuota _receiveMemory;
+    private readonly EntryMemoryLimiter _entryMemory;
 
     // Groups that wait for other groups to free entry memory. Each is queued at most once.
     private readonly Queue<GroupRunner> _waitingForMemory = new();
     private List<LoopInput> _inputs = [];
-    private List<LoopInput> _spare = [];
+    private List<LoopInput> _spareInputList = [];
     private TaskCompletionSource? _memoryFreed;
-    private IInlineWork? _quick;
+    private IInlinableWorkItem? _inlineWork;
     private ITransport _transport = null!;
     private DiskWorker _disk = null!;
 
     // The sizes of the queued messages and of the messages being handled.
-    private long _waitingBytes;
-    private long _takenBytes;
+    private long _queuedBytes;
+    private long _processingBytes;
     private bool _tickQueued;
     private bool _running = true;
 
     /// <summary>Creates a loop. Nothing runs before <see cref="Start"/>.</summary>
-    public NodeLoop(Executor thread, Scheduler scheduler, MemoryShare received, EntryMemory entries)
+    public NodeLoop(Executor thread, Scheduler scheduler, MemoryQuota received, EntryMemoryLimiter entries)
     {
-        (_thread, _scheduler, _received, _entries) = (thread, scheduler, received, entries);
-        _delivery = new MessagesInput(_groupMessages);
+        (_thread, _scheduler, _receiveMemory, _entryMemory) = (thread, scheduler, received, entries);
+        _reusedMessagesInput = new MessagesInput(_groupMessages);
     }
 
     /// <summary>How many inputs wait.</summary>
-    public int Waiting
+    public int QueueLength
     {
         get
         {
@@ -83,9 +83,9 @@ internal sealed class NodeLoop : IPoolWork
     }
 
     /// <summary>Starts delivering ticks and messages to a group.</summary>
-    public void Join(GroupId id, GroupRunner group) => _groups[id] = group;
+    public void AddGroup(GroupId id, GroupRunner group) => _groups[id] = group;
 
-    public void Leave(GroupId id, GroupRunner group) => _groups.TryRemove(KeyValuePair.Create(id, group));
+    public void RemoveGroup(GroupId id, GroupRunner group) => _groups.TryRemove(KeyValuePair.Create(id, group));
 
     /// <summary>Posts a request of the application.</summary>
     /// <param name="group">The target group.</param>
@@ -137,7 +137,7 @@ internal sealed class NodeLoop : IPoolWork
         return TryPost(messages, bytes, out Task? memoryFreed) ? ValueTask.CompletedTask : WaitAndPostAsync(messages, bytes, memoryFreed);
     }
 
-    void IPoolWork.Run() => Run(int.MaxValue);
+    void IPoolWorkItem.Run() => Run(int.MaxValue);
 
     private async ValueTask WaitAndPostAsync(IReadOnlyList<Message> messages, long bytes, Task memoryFreed)
     {
@@ -152,16 +152,16 @@ internal sealed class NodeLoop : IPoolWork
         bool mustRun;
         lock (_lock)
         {
-            long usedBytes = _waitingBytes + _takenBytes;
-            if (usedBytes > 0 && usedBytes + bytes > _received.BytesMax)
+            long usedBytes = _queuedBytes + _processingBytes;
+            if (usedBytes > 0 && usedBytes + bytes > _receiveMemory.BytesMax)
             {
                 _memoryFreed ??= new TaskCompletionSource();
                 memoryFreed = _memoryFreed.Task;
                 return false;
             }
             _inputs.Add(new LoopInput(null, new MessagesInput(messages)));
-            _waitingBytes += bytes;
-            _received.Reserve(bytes);
+            _queuedBytes += bytes;
+            _receiveMemory.Reserve(bytes);
             mustRun = !_running;
             _running = true;
         }
@@ -195,49 +195,49 @@ internal sealed class NodeLoop : IPoolWork
     // deadlock on it.
     private void Run(int roundsMax, bool appliesInline = false)
     {
-        using DedicatedThread.Scope scope = _scheduler.Enter();
-        IInlineWork? quick = RunLeavingQuickWork(roundsMax);
+        using DedicatedThread.Scope scope = _scheduler.EnterContext();
+        IInlinableWorkItem? inlineWork = RunRounds(roundsMax);
         if (appliesInline)
-            quick?.RunInline();
+            inlineWork?.RunInline();
         else
-            quick?.Schedule();
+            inlineWork?.Schedule();
     }
 
     // Returns the quick work of the last round, if the loop has become idle after it.
-    private IInlineWork? RunLeavingQuickWork(int roundsMax)
+    private IInlinableWorkItem? RunRounds(int roundsMax)
     {
-        IInlineWork? quick = null;
+        IInlinableWorkItem? inlineWork = null;
         for (int round = 0; round < roundsMax; round++)
         {
-            if (Take() is not { } inputs)
-                return quick;
-            quick?.Schedule();
+            if (TakeInputs() is not { } inputs)
+                return inlineWork;
+            inlineWork?.Schedule();
             Handle(inputs);
-            (quick, _quick) = (_quick, null);
+            (inlineWork, _inlineWork) = (_inlineWork, null);
         }
-        quick?.Schedule();
+        inlineWork?.Schedule();
         _thread.Add(this);
         return null;
     }
 
     // Releases the previous inputs and takes all queued ones. If there are none, the loop becomes idle, and the next thread to post runs it.
-    private List<LoopInput>? Take()
+    private List<LoopInput>? TakeInputs()
     {
         TaskCompletionSource? memoryFreed = null;
         List<LoopInput>? taken = null;
         lock (_lock)
         {
-            if (_takenBytes > 0)
+            if (_processingBytes > 0)
             {
-                _received.Release(_takenBytes);
+                _receiveMemory.Release(_processingBytes);
                 (memoryFreed, _memoryFreed) = (_memoryFreed, null);
             }
-            (_takenBytes, _waitingBytes) = (_waitingBytes, 0);
-            _spare.Clear();
+            (_processingBytes, _queuedBytes) = (_queuedBytes, 0);
+            _spareInputList.Clear();
             _running = _inputs.Count > 0;
             if (_running)
             {
-                (taken, _spare, _inputs) = (_inputs, _inputs, _spare);
+                (taken, _spareInputList, _inputs) = (_inputs, _inputs, _spareInputList);
                 _tickQueued = false;
             }
         }
@@ -283,7 +283,7 @@ internal sealed class NodeLoop : IPoolWork
             while (next < messages.Count && messages[next].Group == id)
                 _groupMessages.Add(messages[next++]);
             if (_groups.TryGetValue(id, out GroupRunner? group))
-                Dispatch(group, _delivery);
+                Dispatch(group, _reusedMessagesInput);
         }
     }
 
@@ -300,27 +300,27 @@ internal sealed class NodeLoop : IPoolWork
         foreach (GroupRunner group in _groupsWithWork)
             Pump(group);
         _groupsWithWork.Clear();
-        for (int waiting = _waitingForMemory.Count; waiting > 0 && _entries.HasRoom; waiting--)
+        for (int waiting = _waitingForMemory.Count; waiting > 0 && _entryMemory.HasSharedCapacity; waiting--)
         {
             GroupRunner group = _waitingForMemory.Dequeue();
-            group.IsInWaitQueue = false;
+            group.IsInMemoryWaitQueue = false;
             Pump(group);
         }
         Flush();
-        _disk.Begin();
+        _disk.StartQueuedWrites();
     }
 
     // A group that waits for memory gets no input when other groups free some, so the loop queues that group and pumps it again.
     private void Pump(GroupRunner group)
     {
-        if (group.Pump() is { } quick)
+        if (group.Pump() is { } inlineWork)
         {
-            _quick?.Schedule();
-            _quick = quick;
+            _inlineWork?.Schedule();
+            _inlineWork = inlineWork;
         }
-        if (!group.WaitsForMemory || group.IsInWaitQueue)
+        if (!group.WaitsForMemory || group.IsInMemoryWaitQueue)
             return;
-        group.IsInWaitQueue = true;
+        group.IsInMemoryWaitQueue = true;
         _waitingForMemory.Enqueue(group);
     }
 

@@ -19,11 +19,13 @@ internal sealed class RecoveryTracker
     {
         if (_completion.Task.IsCompleted)
             return;
-        _target ??= Target(driver.Status);
+        _target ??= GetTargetIndex(driver.Status);
         if (driver.Applied >= _target || driver.StopReason is not null || driver.IsRepairing || driver.IsRebuilding)
             _completion.TrySetResult();
     }
 
-    private static LogIndex Target(RaftStatus start) =>
-        start.Configuration.Voters is [var voter] && voter == start.Self && !start.Configuration.IsJoint ? start.Last.Index : start.Commit;
+    private static LogIndex GetTargetIndex(RaftStatus initialStatus) =>
+        initialStatus.Configuration.Voters is [var voter] && voter == initialStatus.Self && !initialStatus.Configuration.IsJoint
+            ? initialStatus.Last.Index
+            : initialStatus.Commit;
 }

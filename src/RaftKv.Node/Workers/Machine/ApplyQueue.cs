@@ -21,22 +21,22 @@ internal sealed class ApplyQueue : IApplySink
     private const int BatchPagesMax = 64;
 
     // Copying more takes longer than waking a thread.
-    private const int QuickBytesMax = 8 * 1024;
+    private const int InlineApplyBytesMax = 8 * 1024;
 
     // The minimum wait before a checkpoint that found the disk full is retried.
-    private static readonly TimeSpan CheckpointPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan CheckpointRetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly HostServices _host;
     private readonly IStateMachine _machine;
     private readonly CommandApplier _applier;
     private readonly NodeMetrics _metrics;
-    private readonly CommitTimer _timer;
+    private readonly CommitLatencyTracker _timer;
     private readonly Action<NodeInput> _post;
     private readonly WorkQueue<ApplyJob> _jobs;
-    private readonly ApplyDelay _delay;
+    private readonly FollowerApplyBatcher _batcher;
     private readonly List<ReadOnlyMemory<Entry>> _pages = [];
-    private readonly SliceWorker? _slices;
-    private readonly MachineDiskSpace? _diskSpace;
+    private readonly StateDigestWorker? _digestWorker;
+    private readonly DiskSpaceGuardedMachine? _diskSpace;
 
     // Each item is a caller that waits for the checkpoint, or null.
     private readonly WorkQueue<TaskCompletionSource?>? _checkpoints;
@@ -45,50 +45,52 @@ internal sealed class ApplyQueue : IApplySink
     // after the installation.
     private readonly Lock _checkpointLock = new();
     private readonly Lock _installLock = new();
-    private readonly IncomingSnapshots? _incoming;
-    private volatile Positions _positions;
+    private readonly IncomingSnapshotManager? _incomingSnapshots;
+    private volatile MachinePositions _positions;
     private bool _isIdleWorkQueued;
     private volatile bool _isHalted;
     private int _checkpointQueued;
-    private long _postponedAt;
+    private long _checkpointPostponedAt;
 
     // Whether the current round has queued exactly one quick command. Owned by the loop.
-    private bool _isQuick;
+    private bool _canApplyInline;
 
     public ApplyQueue(
         HostServices host,
         IStateMachine machine,
         CommandApplier applier,
-        SliceWorker? slices,
-        MachineDiskSpace? diskSpace,
-        CommitTimer timer,
+        StateDigestWorker? digestWorker,
+        DiskSpaceGuardedMachine? diskSpace,
+        CommitLatencyTracker timer,
         Action<NodeInput> post,
-        Action<Exception> failed)
+        Action<Exception> onError)
     {
         _host = host;
         _metrics = host.Metrics;
         _timer = timer;
         _machine = machine;
         _applier = applier;
-        (_slices, _diskSpace) = (slices, diskSpace);
+        (_digestWorker, _diskSpace) = (digestWorker, diskSpace);
         _post = post;
-        _positions = new Positions(machine.Applied, machine.Durable);
-        _incoming = machine is ISnapshotMachine receiving ? new IncomingSnapshots(receiving, host.WorkThreads, failed) : null;
-        _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, WorkAsync, failed);
+        _positions = new MachinePositions(machine.Applied, machine.Durable);
+        _incomingSnapshots = machine is ISnapshotMachine snapshotMachine
+            ? new IncomingSnapshotManager(snapshotMachine, host.WorkThreads, onError)
+            : null;
+        _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, ProcessJobsAsync, onError);
         // Does not use the host's clock, because an application's test may never advance it.
-        _delay = new ApplyDelay(host.Scheduler, machine as IApplyHints, _jobs.Schedule);
+        _batcher = new FollowerApplyBatcher(host.Scheduler, machine as IApplyHints, _jobs.Schedule);
         if (machine.CheckpointsBesideApply)
-            _checkpoints = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, failed);
+            _checkpoints = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, onError);
     }
 
     /// <summary>The state machine's position when it was opened or last replaced. Reading it does not call the state machine.</summary>
-    public LogPosition StartedAt => _positions.StartedAt;
+    public LogPosition InitialPosition => _positions.InitialPosition;
 
     /// <summary>The position of the last checkpoint. Reading it does not call the state machine.</summary>
-    public LogPosition Durable => _positions.Durable;
+    public LogPosition DurablePosition => _positions.DurablePosition;
 
     /// <summary>How many pages wait.</summary>
-    public int Waiting => _jobs.QueueLength;
+    public int QueueLength => _jobs.QueueLength;
 
     /// <summary>Whether the driver will replace the state after an exception of the state machine. Otherwise the exception stops the group.</summary>
     public required Func<Exception, bool> IsRepairable { private get; init; }
@@ -98,17 +100,17 @@ internal sealed class ApplyQueue : IApplySink
 
     public async Task StopAsync()
     {
-        _delay.End();
-        _delay.Dispose();
+        _batcher.Flush();
+        _batcher.Dispose();
         await _jobs.StopAsync().ConfigureAwait(true);
         if (_checkpoints is not null)
             await _checkpoints.StopAsync().ConfigureAwait(true);
-        if (_incoming is not null)
-            await _incoming.StopAsync().ConfigureAwait(true);
+        if (_incomingSnapshots is not null)
+            await _incomingSnapshots.StopAsync().ConfigureAwait(true);
     }
 
     /// <summary>Runs an action on the caller's thread, while no snapshot is being installed.</summary>
-    public void DoBetweenInstalls(Action work)
+    public void RunUnderInstallLock(Action work)
     {
         lock (_installLock)
             work();
@@ -128,7 +130,7 @@ internal sealed class ApplyQueue : IApplySink
     /// <summary>Schedules a checkpoint, unless one has just failed on a full disk.</summary>
     public void RequestCheckpoint()
     {
-        if (IsPostponed || Interlocked.Exchange(ref _checkpointQueued, 1) != 0)
+        if (IsCheckpointPostponed || Interlocked.Exchange(ref _checkpointQueued, 1) != 0)
             return;
         // A checkpoint may take long, so it never runs on the .NET thread pool.
         if (_checkpoints is null)
@@ -144,13 +146,13 @@ internal sealed class ApplyQueue : IApplySink
     /// <param name="isAwaited">Whether the member itself needs the entries applied.</param>
     /// <param name="hasSpace">Whether the disk has space. Without it, even a quick command may block for a long time.</param>
     /// <returns>The work, not yet begun, if it is a single quick command.</returns>
-    public IInlineWork? Begin(bool isAwaited, bool hasSpace)
+    public IInlinableWorkItem? BeginApply(bool isAwaited, bool hasSpace)
     {
-        bool isQuick = _isQuick && hasSpace;
-        _isQuick = false;
-        if (!_delay.TakeDue(isAwaited))
+        bool canApplyInline = _canApplyInline && hasSpace;
+        _canApplyInline = false;
+        if (!_batcher.TryClaimDueBatch(isAwaited))
             return null;
-        if (isQuick)
+        if (canApplyInline)
             return _jobs;
         _jobs.Schedule();
         return null;
@@ -158,43 +160,43 @@ internal sealed class ApplyQueue : IApplySink
 
     void IApplySink.Apply(ReadOnlyMemory<Entry> entries)
     {
-        _timer.Committed(entries.Span[^1].Index);
+        _timer.OnCommitted(entries.Span[^1].Index);
         long bytes = 0;
         foreach (Entry entry in entries.Span)
             bytes += entry.Payload.Length;
-        bool wasIdle = _jobs.Enqueue(new ApplyJob(entries, null));
-        _delay.Queued(bytes, wasIdle);
-        _isQuick = wasIdle && bytes <= QuickBytesMax && entries.Span is [var single] && IsQuick(single);
+        bool wasIdle = _jobs.EnqueueWithoutScheduling(new ApplyJob(entries, null));
+        _batcher.OnQueued(bytes, wasIdle);
+        _canApplyInline = wasIdle && bytes <= InlineApplyBytesMax && entries.Span is [var single] && CanApplyInline(single);
     }
 
-    ISnapshotSink? IApplySink.Receive(long fetch) => _incoming is null ? null : new SnapshotIntake(_incoming.Begin(), fetch, _post);
+    ISnapshotSink? IApplySink.Receive(long fetch) => _incomingSnapshots is null ? null : new SnapshotIntake(_incomingSnapshots.Begin(), fetch, _post);
 
     void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => Add(new ApplyJob(default, () =>
     {
         lock (_checkpointLock)
         {
             // First, because the machine waits for its open slices before it replaces its state.
-            _slices?.Discard();
+            _digestWorker?.Discard();
             if (hasState)
-                DoBetweenInstalls(_incoming!.Install);
-            _positions = new Positions(_machine.Applied, _machine.Durable);
+                RunUnderInstallLock(_incomingSnapshots!.Install);
+            _positions = new MachinePositions(_machine.Applied, _machine.Durable);
             _isHalted = false;
             _applier.GoOnAfter(position.Index, format);
-            _post(new MachineInstalledInput(Durable));
+            _post(new MachineInstalledInput(DurablePosition));
         }
     }));
 
-    private bool IsQuick(Entry entry) =>
+    private bool CanApplyInline(Entry entry) =>
         _machine is IApplyHints hints && entry.Kind == EntryKind.Command && CommandEnvelope.TryReadHeader(entry.Payload.Span, out _, out _, out _)
         && hints.IsQuick(entry.Payload[CommandEnvelope.HeaderBytes..]);
 
     private void Add(ApplyJob job)
     {
         _jobs.Add(job);
-        _delay.End();
+        _batcher.Flush();
     }
 
-    private async ValueTask WorkAsync(List<ApplyJob> jobs)
+    private async ValueTask ProcessJobsAsync(List<ApplyJob> jobs)
     {
         foreach (ApplyJob job in jobs)
         {
@@ -205,13 +207,13 @@ internal sealed class ApplyQueue : IApplySink
             job.Work?.Invoke();
         }
         await ApplyPagesAsync().InPlace();
-        if (_jobs.QueueLength > 0 || _isIdleWorkQueued || !HasIdleWorkLeft())
+        if (_jobs.QueueLength > 0 || _isIdleWorkQueued || !RunIdleStep())
             return;
         _isIdleWorkQueued = true;
-        Add(new ApplyJob(default, Idle));
+        Add(new ApplyJob(default, OnIdle));
     }
 
-    private bool HasIdleWorkLeft()
+    private bool RunIdleStep()
     {
         try
         {
@@ -224,7 +226,7 @@ internal sealed class ApplyQueue : IApplySink
         }
     }
 
-    private void Idle()
+    private void OnIdle()
     {
         _isIdleWorkQueued = false;
         if (_machine.CheckpointDue)
@@ -235,7 +237,7 @@ internal sealed class ApplyQueue : IApplySink
     {
         if (_pages.Count == 0)
             return;
-        long start = _metrics.Start();
+        long start = _metrics.GetStartTimestamp();
         AppliedInput? applied = null;
         for (bool isRetry = false; applied is null && !_isHalted; isRetry = true)
         {
@@ -258,7 +260,7 @@ internal sealed class ApplyQueue : IApplySink
             _pages.Clear();
             return;
         }
-        _metrics.Applied(_pages.Sum(page => page.Length), start);
+        _metrics.RecordApply(_pages.Sum(page => page.Length), start);
         _pages.Clear();
         // Check before posting the results: their receiver may stop the node, and a stopping queue accepts no more work.
         if (_machine.CheckpointDue)
@@ -280,22 +282,23 @@ internal sealed class ApplyQueue : IApplySink
             lock (_checkpointLock)
             {
                 _machine.Checkpoint();
-                _positions = _positions with { Durable = _machine.Durable };
-                _post(new CheckpointedInput(Durable));
+                _positions = _positions with { DurablePosition = _machine.Durable };
+                _post(new CheckpointedInput(DurablePosition));
             }
         }
         catch (StorageFullException e)
         {
             // The previous checkpoint is intact. The log still has all later entries, and is retained for longer.
-            Volatile.Write(ref _postponedAt, Math.Max(1, _host.Time.GetTimestamp()));
+            Volatile.Write(ref _checkpointPostponedAt, Math.Max(1, _host.Time.GetTimestamp()));
             NodeLog.CheckpointPutOff(_host.Logger, e.Message);
         }
         Volatile.Write(ref _checkpointQueued, 0);
     }
 
-    private bool IsPostponed => Volatile.Read(ref _postponedAt) is not 0 and var at && _host.Time.GetElapsedTime(at) < CheckpointPause;
+    private bool IsCheckpointPostponed =>
+        Volatile.Read(ref _checkpointPostponedAt) is not 0 and var at && _host.Time.GetElapsedTime(at) < CheckpointRetryDelay;
 
-    private sealed record Positions(LogPosition StartedAt, LogPosition Durable);
+    private sealed record MachinePositions(LogPosition InitialPosition, LogPosition DurablePosition);
 
     // A page of entries, or other work that runs after the pages queued before it.
     private readonly record struct ApplyJob(ReadOnlyMemory<Entry> Page, Action? Work);

@@ -12,7 +12,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class JoinWorker(
     IHostedGroup group, ITransport transport, HostServices host, RaftNodeOptions options, EndPoint localAddress)
 {
-    private readonly Backoff _backoff = Backoff.ForMembers((ulong)host.Scheduler.NextRandom());
+    private readonly Backoff _backoff = Backoff.ForPeerReconnects((ulong)host.Scheduler.NextRandom());
     private readonly MembershipRequest _request = new(group.Id, MembershipChange.Add(options.NodeId, localAddress));
     private NodeId _leader;
     private EndPoint _address = options.JoinThrough!;
@@ -24,7 +24,7 @@ internal sealed class JoinWorker(
         while (!stopping.IsCancellationRequested && !group.Status.Raft.Configuration.IsMember(options.NodeId))
         {
             MembershipCallResult reply = await RequestJoinAsync(stopping).ConfigureAwait(true);
-            if (reply.Response?.Verdict == MembershipVerdict.Done)
+            if (reply.Response?.Status == MembershipResponseStatus.Done)
             {
                 NodeLog.JoinDone(host.Logger, options.NodeId, group.Id, _address);
                 return;
@@ -35,7 +35,7 @@ internal sealed class JoinWorker(
             {
                 LogRefusal(reply.Response?.Reason ?? reply.Reason);
                 (_leader, _address) = (NodeId.None, options.JoinThrough!);
-                await Pause.ForAsync(_backoff.Next(), host.Time, stopping).ConfigureAwait(true);
+                await InterruptibleDelay.WaitAsync(_backoff.Next(), host.Time, stopping).ConfigureAwait(true);
             }
         }
     }
@@ -51,7 +51,7 @@ internal sealed class JoinWorker(
     // Follows only one redirect from the known member, because a deposed leader's hint is unreliable.
     private bool TryFollowRedirect(MembershipResponse? response)
     {
-        if (_leader != NodeId.None || response is not { Verdict: MembershipVerdict.NotLeader } || response.Leader == NodeId.None
+        if (_leader != NodeId.None || response is not { Status: MembershipResponseStatus.NotLeader } || response.Leader == NodeId.None
             || !MemberEndPoint.TryParse(response.LeaderAddress, out EndPoint? address))
         {
             return false;

@@ -14,15 +14,15 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
     {
         using CancellationTokenSource deadline = new(options.RequestTimeout, time);
         using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
-        Backoff backoff = Backoff.ForMembers((ulong)Scheduler.Of(time).NextRandom());
+        Backoff backoff = Backoff.ForPeerReconnects((ulong)Scheduler.Of(time).NextRandom());
         bool mayHaveChanged = false;
-        LogIndex before = group.Status.Raft.ConfigurationIndex;
+        LogIndex previousConfigurationIndex = group.Status.Raft.ConfigurationIndex;
         while (true)
         {
             RaftKvException? failure = await TryChangeAsync(change, linked.Token).InPlace();
             if (failure is null)
             {
-                await WaitUntilVisibleAsync(change, before, linked.Token).InPlace();
+                await WaitUntilVisibleAsync(change, previousConfigurationIndex, linked.Token).InPlace();
                 return;
             }
             cancellationToken.ThrowIfCancellationRequested();
@@ -33,7 +33,7 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
             bool isTransient = failure.Error is RaftKvError.NotLeader or RaftKvError.Timeout;
             if (!isTransient || deadline.IsCancellationRequested || transport is not TcpTransport)
                 throw failure;
-            await Pause.ForAsync(backoff.Next(), time, linked.Token).InPlace();
+            await InterruptibleDelay.WaitAsync(backoff.Next(), time, linked.Token).InPlace();
             cancellationToken.ThrowIfCancellationRequested();
             if (deadline.IsCancellationRequested)
                 throw failure;
@@ -42,7 +42,7 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
 
     // Waits briefly for the committed change to appear in the local status, so that the caller's next query sees it. Another change may have
     // superseded it by then.
-    private async Task WaitUntilVisibleAsync(MembershipChange change, LogIndex before, CancellationToken token)
+    private async Task WaitUntilVisibleAsync(MembershipChange change, LogIndex previousConfigurationIndex, CancellationToken token)
     {
         using CancellationTokenSource timeout = new(options.ElectionTicks * options.TickInterval, time);
         using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
@@ -55,10 +55,10 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
             // The change is committed regardless.
         }
 
-        bool IsVisible(RaftNodeStatus status) => status.StopReason is not null || (change.IsHandOver
+        bool IsVisible(RaftNodeStatus status) => status.StopReason is not null || (change.IsLeadershipTransfer
             ? status.Raft.Leader == change.Node
             : change.IsInEffect(status.Raft.Configuration, options.Formats.Max)
-                || (status.Raft.ConfigurationIndex > before && !status.Raft.Configuration.IsJoint));
+                || (status.Raft.ConfigurationIndex > previousConfigurationIndex && !status.Raft.Configuration.IsJoint));
     }
 
     // Returns null on success. A retry can help only if no leader was reached in time.
@@ -66,12 +66,12 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
     {
         try
         {
-            await group.ChangeAsync(change).WaitAsync(token).InPlace();
+            await group.ChangeMembershipAsync(change).WaitAsync(token).InPlace();
             return null;
         }
         catch (OperationCanceledException)
         {
-            string message = change.IsHandOver ? "Leadership was not transferred" : "The membership was not changed";
+            string message = change.IsLeadershipTransfer ? "Leadership was not transferred" : "The membership was not changed";
             return Failure(RaftKvError.Timeout, $"{message} before the deadline.", WriteOutcome.Unknown, null);
         }
         catch (RaftKvException e)
@@ -92,21 +92,21 @@ internal sealed class MembershipRouter(IHostedGroup group, ITransport transport,
         {
             string problem = reply.WasSent ? "received the request but did not respond" : "is the leader but is unreachable";
             string message = $"Member {leader} {problem}: {reply.Reason}.";
-            if (change.IsHandOver && reply.WasSent)
+            if (change.IsLeadershipTransfer && reply.WasSent)
                 message += " A leader of an older release transfers leadership only on a direct request, or when it is restarted.";
             return reply.WasSent
                 ? Failure(RaftKvError.Timeout, message, WriteOutcome.Unknown, leader)
                 : Failure(RaftKvError.NotLeader, message, WriteOutcome.NotApplied, leader);
         }
         NodeId? leaderHint = response.Leader == NodeId.None ? null : response.Leader;
-        return response.Verdict switch
+        return response.Status switch
         {
-            MembershipVerdict.Done => null,
-            MembershipVerdict.NotLeader => Failure(RaftKvError.NotLeader, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            MembershipVerdict.Refused => Failure(RaftKvError.MembershipRefused, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            MembershipVerdict.Unhealthy => Failure(RaftKvError.UnhealthyCluster, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            MembershipVerdict.LearnerNotReady => Failure(RaftKvError.LearnerNotReady, response.Reason, WriteOutcome.NotApplied, leaderHint),
-            MembershipVerdict.NotDone => Failure(RaftKvError.Timeout, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.Done => null,
+            MembershipResponseStatus.NotLeader => Failure(RaftKvError.NotLeader, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.Refused => Failure(RaftKvError.MembershipRefused, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.Unhealthy => Failure(RaftKvError.UnhealthyCluster, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.LearnerNotReady => Failure(RaftKvError.LearnerNotReady, response.Reason, WriteOutcome.NotApplied, leaderHint),
+            MembershipResponseStatus.NotDone => Failure(RaftKvError.Timeout, response.Reason, WriteOutcome.NotApplied, leaderHint),
             _ => Failure(RaftKvError.Timeout, response.Reason, WriteOutcome.Unknown, leaderHint),
         };
     }

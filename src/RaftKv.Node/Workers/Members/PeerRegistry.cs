@@ -13,12 +13,12 @@ namespace RaftKv.Node.Workers;
 internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndPoint> configured)
 {
     // A sender with many node IDs can evict only guests, never members.
-    private const int GuestsMax = 16;
+    private const int NonMembersMax = 16;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, Configuration> _groups = [];
-    private readonly PeerAddresses _members = new();
-    private readonly LinkedList<KeyValuePair<NodeId, EndPoint>> _guests = [];
+    private readonly PeerAddressTable _members = new();
+    private readonly LinkedList<KeyValuePair<NodeId, EndPoint>> _nonMembers = [];
     private ITransport? _transport;
 
     /// <summary>Starts keeping a transport's peers up to date.</summary>
@@ -43,7 +43,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
                 if (AddressOf(configuration, member) is not { } address || !_members.Add(member, address))
                     continue;
                 hasChanged = true;
-                RemoveGuest(member);
+                RemoveNonMember(member);
             }
             if (_groups.TryGetValue(group, out Configuration? former))
                 hasChanged |= RemoveMembers(former);
@@ -54,7 +54,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     }
 
     /// <summary>Called when a group no longer runs on this host.</summary>
-    public void Leave(GroupId group)
+    public void RemoveGroup(GroupId group)
     {
         lock (_lock)
         {
@@ -73,7 +73,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         {
             if (node == self || _members.Contains(node))
                 return;
-            AddGuest(node, address);
+            AddNonMember(node, address);
             UpdateTransport();
         }
     }
@@ -86,9 +86,9 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         {
             if (AddressOf(configuration, member) is not { } address)
                 continue;
-            hasChanged |= _members.Remove(member, address, out EndPoint? last);
-            if (last is not null)
-                AddGuest(member, last);
+            hasChanged |= _members.Remove(member, address, out EndPoint? removedAddress);
+            if (removedAddress is not null)
+                AddNonMember(member, removedAddress);
         }
         return hasChanged;
     }
@@ -98,21 +98,21 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
             ? address
             : configured.GetValueOrDefault(member);
 
-    private void AddGuest(NodeId node, EndPoint address)
+    private void AddNonMember(NodeId node, EndPoint address)
     {
-        RemoveGuest(node);
-        _guests.AddLast(KeyValuePair.Create(node, address));
-        if (_guests.Count > GuestsMax)
-            _guests.RemoveFirst();
+        RemoveNonMember(node);
+        _nonMembers.AddLast(KeyValuePair.Create(node, address));
+        if (_nonMembers.Count > NonMembersMax)
+            _nonMembers.RemoveFirst();
     }
 
-    private void RemoveGuest(NodeId node)
+    private void RemoveNonMember(NodeId node)
     {
-        for (LinkedListNode<KeyValuePair<NodeId, EndPoint>>? guest = _guests.First; guest is not null; guest = guest.Next)
+        for (LinkedListNode<KeyValuePair<NodeId, EndPoint>>? nonMember = _nonMembers.First; nonMember is not null; nonMember = nonMember.Next)
         {
-            if (guest.Value.Key == node)
+            if (nonMember.Value.Key == node)
             {
-                _guests.Remove(guest);
+                _nonMembers.Remove(nonMember);
                 return;
             }
         }
@@ -123,7 +123,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         if (_transport is null)
             return;
         Dictionary<NodeId, EndPoint> peers = _groups.Count == 0 ? configured.ToDictionary() : _members.ToDictionary();
-        foreach ((NodeId node, EndPoint address) in _guests)
+        foreach ((NodeId node, EndPoint address) in _nonMembers)
             peers[node] = address;
         _transport.UpdatePeers(peers);
     }

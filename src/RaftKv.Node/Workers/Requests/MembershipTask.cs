@@ -17,16 +17,16 @@ internal sealed class MembershipTask(MembershipChange change) : MembershipInput(
     /// <summary>Submits a membership change or a leadership transfer to the local driver.</summary>
     public static Task RunAsync(MembershipChange change, RaftStatus status, Action<RequestInput> post)
     {
-        if (change.IsHandOver)
-            return status.Role == Role.Leader && status.Self == change.Node ? Task.CompletedTask : HandOverAsync(change.Node, post);
+        if (change.IsLeadershipTransfer)
+            return status.Role == Role.Leader && status.Self == change.Node ? Task.CompletedTask : TransferLeadershipAsync(change.Node, post);
         MembershipTask request = new(change);
         post(request);
         return request.Task;
     }
 
-    private static async Task HandOverAsync(NodeId target, Action<RequestInput> post)
+    private static async Task TransferLeadershipAsync(NodeId target, Action<RequestInput> post)
     {
-        TransferTask transfer = new(target);
+        LeadershipTransferTask transfer = new(target);
         post(transfer);
         NodeId leader = await transfer.Task.InPlace();
         if (leader != target)

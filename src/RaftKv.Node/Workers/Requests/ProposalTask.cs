@@ -8,17 +8,17 @@ namespace RaftKv.Node.Workers;
 /// <summary>An awaitable proposal. The object is pooled, and is reused after its result has been taken.</summary>
 internal sealed class ProposalTask : ProposalInput
 {
-    private readonly RequestCompletion<CommandResult> _awaited;
-    private RequestLimit _limit = null!;
+    private readonly RequestCompletionSource<CommandResult> _completion;
+    private AdaptiveRequestLimiter _limit = null!;
     private NodeMetrics _metrics = null!;
     private int _payloadBytes;
-    private long _start;
+    private long _startTimestamp;
     private bool _completesOnCommit;
 
     /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
-    public ProposalTask() => _awaited = new RequestCompletion<CommandResult>(Release);
+    public ProposalTask() => _completion = new RequestCompletionSource<CommandResult>(Release);
 
-    public ValueTask<CommandResult> Task => _awaited.Task;
+    public ValueTask<CommandResult> Task => _completion.Task;
 
     internal override bool CompletesOnCommit => _completesOnCommit;
 
@@ -29,30 +29,30 @@ internal sealed class ProposalTask : ProposalInput
     /// <param name="pool">The pool for the copy's buffer, or null to allocate one.</param>
     /// <param name="completesOnCommit">Whether the caller needs no result, so that the proposal may complete on commit.</param>
     public static ProposalTask Begin(
-        ReadOnlySpan<byte> payload, RequestLimit limit, NodeMetrics metrics, EnvelopePool? pool, bool completesOnCommit)
+        ReadOnlySpan<byte> payload, AdaptiveRequestLimiter limit, NodeMetrics metrics, EnvelopePool? pool, bool completesOnCommit)
     {
         ProposalTask proposal = SharedPool<ProposalTask>.Rent();
         proposal.Reset(payload, pool);
         (proposal._limit, proposal._metrics, proposal._completesOnCommit) = (limit, metrics, completesOnCommit);
-        (proposal._payloadBytes, proposal._start) = (payload.Length, metrics.Start());
+        (proposal._payloadBytes, proposal._startTimestamp) = (payload.Length, metrics.GetStartTimestamp());
         return proposal;
     }
 
     /// <summary>Lets a token cancel the wait. The proposal itself continues, and still counts against the limit.</summary>
-    public void CancelWith(CancellationToken token) => _awaited.CancelWith(token);
+    public void CancelWith(CancellationToken token) => _completion.RegisterCancellation(token);
 
     protected internal override void Succeed(CommandResult result)
     {
         _limit.Leave(_payloadBytes);
-        _metrics.ProposalEnded("applied", _start);
-        _awaited.Succeed(result);
+        _metrics.RecordProposal("applied", _startTimestamp);
+        _completion.Succeed(result);
     }
 
     protected internal override void Fail(RaftKvException reason)
     {
         _limit.Leave(_payloadBytes);
-        _metrics.ProposalEnded(reason.Outcome == WriteOutcome.NotApplied ? "not_applied" : "unknown", _start);
-        _awaited.Fail(reason);
+        _metrics.RecordProposal(reason.Outcome == WriteOutcome.NotApplied ? "not_applied" : "unknown", _startTimestamp);
+        _completion.Fail(reason);
     }
 
     private void Release()

@@ -8,42 +8,42 @@ namespace RaftKv.Node.Workers;
 /// <summary>An awaitable read. The object is pooled, and is reused after the wait has ended.</summary>
 internal sealed class ReadTask : ReadInput
 {
-    private readonly RequestCompletion<bool> _awaited;
-    private RequestLimit _limit = null!;
+    private readonly RequestCompletionSource<bool> _completion;
+    private AdaptiveRequestLimiter _limit = null!;
     private NodeMetrics _metrics = null!;
-    private long _start;
+    private long _startTimestamp;
 
     /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
-    public ReadTask() => _awaited = new RequestCompletion<bool>(Release);
+    public ReadTask() => _completion = new RequestCompletionSource<bool>(Release);
 
-    public ValueTask Task => _awaited.VoidTask;
+    public ValueTask Task => _completion.VoidTask;
 
     /// <summary>Begins a read.</summary>
     /// <param name="limit">The limit that is released when the read ends.</param>
     /// <param name="metrics">Records the outcome and the latency.</param>
-    public static ReadTask Begin(RequestLimit limit, NodeMetrics metrics)
+    public static ReadTask Begin(AdaptiveRequestLimiter limit, NodeMetrics metrics)
     {
         ReadTask read = SharedPool<ReadTask>.Rent();
         read.Reset();
-        (read._limit, read._metrics, read._start) = (limit, metrics, metrics.Start());
+        (read._limit, read._metrics, read._startTimestamp) = (limit, metrics, metrics.GetStartTimestamp());
         return read;
     }
 
     /// <summary>Lets a token cancel the wait.</summary>
-    public void CancelWith(CancellationToken token) => _awaited.CancelWith(token);
+    public void CancelWith(CancellationToken token) => _completion.RegisterCancellation(token);
 
     protected internal override void Succeed()
     {
         _limit.Leave(0);
-        _metrics.ReadEnded("confirmed", _start);
-        _awaited.Succeed(true);
+        _metrics.RecordRead("confirmed", _startTimestamp);
+        _completion.Succeed(true);
     }
 
     protected internal override void Fail(RaftKvException reason)
     {
         _limit.Leave(0);
-        _metrics.ReadEnded("failed", _start);
-        _awaited.Fail(reason);
+        _metrics.RecordRead("failed", _startTimestamp);
+        _completion.Fail(reason);
     }
 
     private void Release()

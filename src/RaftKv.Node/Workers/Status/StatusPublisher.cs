@@ -14,10 +14,10 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     private readonly Lock _lock = new();
     private TaskCompletionSource<NodeId> _leaderKnown = new();
     private RaftNodeStatus? _status;
-    private TaskCompletionSource? _published;
+    private TaskCompletionSource? _nextPublish;
 
     /// <summary>The leader changes and their reasons.</summary>
-    public LeaderChanges Leaders { get; } = new();
+    public LeaderChangeTracker LeaderTracker { get; } = new();
 
     /// <summary>Whether the membership has changed since the last published status. Read only by the loop.</summary>
     public bool IsOutdated { get; private set; }
@@ -38,7 +38,7 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
             if (leader != NodeId.None)
                 _leaderKnown.TrySetResult(leader);
         }
-        Interlocked.Exchange(ref _published, null)?.SetResult();
+        Interlocked.Exchange(ref _nextPublish, null)?.SetResult();
     }
 
     /// <summary>Completes when the published status satisfies a condition, immediately if it already does.</summary>
@@ -46,8 +46,8 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     {
         while (true)
         {
-            TaskCompletionSource fresh = new();
-            Task next = (Interlocked.CompareExchange(ref _published, fresh, null) ?? fresh).Task;
+            TaskCompletionSource newSignal = new();
+            Task next = (Interlocked.CompareExchange(ref _nextPublish, newSignal, null) ?? newSignal).Task;
             // Check after subscribing, so that a status published in between is not missed.
             if (condition(Status))
                 return;
@@ -67,26 +67,26 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         }
         catch (TimeoutException)
         {
-            string message = $"No leader was known before the deadline. {Explain(outages())}".TrimEnd();
+            string message = $"No leader was known before the deadline. {ExplainNoLeader(outages())}".TrimEnd();
             throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader };
         }
     }
 
     /// <summary>Describes what is known about why there is no leader.</summary>
     /// <param name="outages">A description of the unreachable members.</param>
-    public string Explain(string outages) => $"{Status.StallReason} {outages}".Trim();
+    public string ExplainNoLeader(string outages) => $"{Status.StallReason} {outages}".Trim();
 
     /// <summary>Called when the node has stopped and released all resources.</summary>
-    public void Ended(RaftKvException reason) => _stopped.TrySetResult(reason.Error == RaftKvError.Stopped ? null : reason);
+    public void OnShutdownCompleted(RaftKvException reason) => _stopped.TrySetResult(reason.Error == RaftKvError.Stopped ? null : reason);
 
     void INodeObserver.Happened(RaftEvent happening)
     {
-        Leaders.OnEvent(happening);
+        LeaderTracker.OnEvent(happening);
         switch (happening)
         {
             case RoleChanged role:
                 if (role.Current == Role.Candidate)
-                    metrics.Elected();
+                    metrics.RecordElection();
                 NodeLog.RoleChanged(logger, self, group, role.Current, role.Term);
                 break;
             case ConfigurationChanged changed:
@@ -100,7 +100,7 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
                 NodeLog.LeaderUnknown(logger, self, group, leader.Term);
                 break;
             case LeaderChanged leader:
-                metrics.LeaderChanged();
+                metrics.RecordLeaderChange();
                 NodeLog.LeaderKnown(logger, self, group, leader.Leader, leader.Term);
                 break;
             default:
@@ -110,13 +110,13 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
 
     void INodeObserver.Installed(LogPosition position)
     {
-        metrics.Fetched("installed");
+        metrics.RecordSnapshotFetch("installed");
         NodeLog.Installed(logger, self, group, position);
     }
 
     void INodeObserver.InstallFailed(string reason)
     {
-        metrics.Fetched("failed");
+        metrics.RecordSnapshotFetch("failed");
         NodeLog.InstallFailed(logger, self, group, reason);
     }
 
@@ -126,7 +126,7 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
 
     void INodeObserver.MembershipDecided(string decision)
     {
-        metrics.MembershipDecided();
+        metrics.RecordMembershipDecision();
         NodeLog.MembershipDecided(logger, self, group, decision);
     }
 
@@ -146,34 +146,34 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
 
     void INodeObserver.LogMended() => NodeLog.LogMended(logger, self, group);
 
-    void INodeObserver.StateConfirmed(LogPosition position) => metrics.Attested("sound");
+    void INodeObserver.StateConfirmed(LogPosition position) => metrics.RecordAttestation("sound");
 
     void INodeObserver.StateDiverged(LogPosition position, string slice)
     {
-        metrics.Attested("diverged");
+        metrics.RecordAttestation("diverged");
         NodeLog.StateDiverged(logger, self, group, position, slice);
     }
 
     void INodeObserver.StateDisputed(LogPosition position, string held)
     {
-        metrics.Attested("disputed");
+        metrics.RecordAttestation("disputed");
         NodeLog.StateDisputed(logger, self, group, position, held);
     }
 
     void INodeObserver.StateDamaged(LogPosition position, string damage) => NodeLog.StateDamaged(logger, self, group, position, damage);
 
-    void INodeObserver.DamageReported(string damage, bool isRebuilt) => NodeLog.DamageReported(logger, self, group, damage, isRebuilt
+    void INodeObserver.DamageReported(string damage, bool willRebuild) => NodeLog.DamageReported(logger, self, group, damage, willRebuild
         ? "The member rejects requests until its state is rebuilt from another member"
         : "No other voter can supply an intact copy, so reads of the damaged part fail. Add a voter, restore a backup, or salvage the file");
 
     void INodeObserver.StateRebuilt(LogPosition position)
     {
-        metrics.Rebuilt();
+        metrics.RecordStateRebuild();
         NodeLog.StateRebuilt(logger, self, group, position);
     }
 
     /// <summary>Counts entries that a log repair has restored.</summary>
-    public void OnEntriesRepaired(int entries) => metrics.Repaired(entries);
+    public void OnEntriesRepaired(int entries) => metrics.RecordRepairedEntries(entries);
 
     /// <summary>Logs that the damaged log was discarded.</summary>
     public void OnLogDiscarded(string lost, IReadOnlyList<string> copies) =>
@@ -186,8 +186,8 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         else if (reason.Error == RaftKvError.Removed)
             NodeLog.Removed(logger, self, group);
         else
-            Faulted(reason);
-        Leaders.Stopped();
+            ReportFault(reason);
+        LeaderTracker.OnStopped();
         lock (_lock)
         {
             if (!_leaderKnown.TrySetException(reason))
@@ -197,9 +197,9 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         }
     }
 
-    private void Faulted(RaftKvException reason)
+    private void ReportFault(RaftKvException reason)
     {
-        metrics.Faulted(reason.Error);
+        metrics.RecordFault(reason.Error);
         NodeLog.Faulted(logger, reason, self, group, reason.Message);
     }
 }

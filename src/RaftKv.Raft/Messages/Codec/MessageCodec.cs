@@ -22,7 +22,7 @@ public static class MessageCodec
     {
         ArgumentNullException.ThrowIfNull(message);
         message.ThrowIfReturned();
-        return checked(HeaderBytes + MessageBody.Measure(message));
+        return checked(HeaderBytes + MessageBodyCodec.Measure(message));
     }
 
     /// <summary>Writes one message.</summary>
@@ -33,14 +33,14 @@ public static class MessageCodec
         ArgumentNullException.ThrowIfNull(destination);
         int length = Measure(message);
         RaftWireWriter writer = new(destination.GetSpan(length));
-        writer.Byte(Version);
-        writer.Byte((byte)message.Kind);
-        writer.Number(message.Group.Value);
-        writer.Number(message.From.Value);
-        writer.Number(message.To.Value);
-        writer.Number(message.Term.Value);
-        writer.Number(message.Incarnation);
-        MessageBody.Write(message, ref writer);
+        writer.WriteByte(Version);
+        writer.WriteByte((byte)message.Kind);
+        writer.WriteInt64(message.Group.Value);
+        writer.WriteInt64(message.From.Value);
+        writer.WriteInt64(message.To.Value);
+        writer.WriteInt64(message.Term.Value);
+        writer.WriteInt64(message.Incarnation);
+        MessageBodyCodec.Write(message, ref writer);
         if (writer.Written != length)
             throw new UnreachableException("The encoded size of a message differs from its calculated size.");
         destination.Advance(length);
@@ -61,15 +61,15 @@ public static class MessageCodec
         if (source.Length < HeaderBytes)
             return OperationStatus.NeedMoreData;
         RaftWireReader reader = new(source[1..]);
-        MessageKind kind = (MessageKind)reader.Byte();
+        MessageKind kind = (MessageKind)reader.ReadByte();
         MessageHeader header = new(
-            new GroupId(reader.Number()),
-            new NodeId(reader.Number()),
-            new NodeId(reader.Number()),
-            new Term(reader.Number()),
-            reader.Number());
-        Message? read = MessageBody.Read(kind, header, ref reader);
-        if (reader.Failed || read is null || !reader.IsAtEnd || !MessageRules.IsWellFormed(read))
+            new GroupId(reader.ReadInt64()),
+            new NodeId(reader.ReadInt64()),
+            new NodeId(reader.ReadInt64()),
+            new Term(reader.ReadInt64()),
+            reader.ReadInt64());
+        Message? read = MessageBodyCodec.Read(kind, header, ref reader);
+        if (reader.Failed || read is null || !reader.IsAtEnd || !MessageValidator.IsWellFormed(read))
             return OperationStatus.InvalidData;
         message = read;
         return OperationStatus.Done;

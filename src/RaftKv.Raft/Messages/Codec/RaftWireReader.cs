@@ -15,16 +15,16 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
 
     public readonly int Remaining => _rest.Length;
 
-    public byte Byte() => Take(sizeof(byte)) is [byte value] ? value : (byte)0;
+    public byte ReadByte() => Take(sizeof(byte)) is [byte value] ? value : (byte)0;
 
-    public bool Flag()
+    public bool ReadBool()
     {
-        byte value = Byte();
+        byte value = ReadByte();
         Failed |= value > 1;
         return value == 1;
     }
 
-    public int Count(int itemBytesMin)
+    public int ReadCount(int itemBytesMin)
     {
         ReadOnlySpan<byte> bytes = Take(sizeof(int));
         int value = bytes.IsEmpty ? 0 : BinaryPrimitives.ReadInt32LittleEndian(bytes);
@@ -34,39 +34,39 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
         return 0;
     }
 
-    public long Number()
+    public long ReadInt64()
     {
         ReadOnlySpan<byte> bytes = Take(sizeof(long));
         return bytes.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(bytes);
     }
 
-    public LogPosition Position() => new(new Term(Number()), new LogIndex(Number()));
+    public LogPosition ReadPosition() => new(new Term(ReadInt64()), new LogIndex(ReadInt64()));
 
     /// <summary>Reads length-prefixed bytes into a new array that the message owns.</summary>
-    public ReadOnlyMemory<byte> Bytes()
+    public ReadOnlyMemory<byte> ReadBytes()
     {
-        int length = Count(1);
+        int length = ReadCount(1);
         return length == 0 ? default : Take(length).ToArray();
     }
 
     /// <summary>Returns the next length prefix without consuming it.</summary>
-    public readonly int NextLength()
+    public readonly int PeekLength()
     {
         RaftWireReader ahead = this;
-        return ahead.Count(1);
+        return ahead.ReadCount(1);
     }
 
     /// <summary>Copies length-prefixed bytes into a destination of exactly that length.</summary>
-    public void Bytes(Span<byte> destination)
+    public void ReadBytes(Span<byte> destination)
     {
-        if (Count(1) == destination.Length)
+        if (ReadCount(1) == destination.Length)
             Take(destination.Length).CopyTo(destination);
         else
             Failed = true;
     }
 
     /// <summary>Skips length-prefixed bytes, and returns their length.</summary>
-    public int Skip() => Take(Count(1)).Length;
+    public int Skip() => Take(ReadCount(1)).Length;
 
     private ReadOnlySpan<byte> Take(int length)
     {

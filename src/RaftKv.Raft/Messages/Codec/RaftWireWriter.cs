@@ -9,31 +9,31 @@ internal ref struct RaftWireWriter(Span<byte> destination)
 
     public int Written { get; private set; }
 
-    public void Byte(byte value) => _destination[Written++] = value;
+    public void WriteByte(byte value) => _destination[Written++] = value;
 
-    public void Flag(bool value) => Byte(value ? (byte)1 : (byte)0);
+    public void WriteBool(bool value) => WriteByte(value ? (byte)1 : (byte)0);
 
-    public void Count(int value)
+    public void WriteCount(int value)
     {
         BinaryPrimitives.WriteInt32LittleEndian(_destination[Written..], value);
         Written += sizeof(int);
     }
 
-    public void Number(long value)
+    public void WriteInt64(long value)
     {
         BinaryPrimitives.WriteInt64LittleEndian(_destination[Written..], value);
         Written += sizeof(long);
     }
 
-    public void Position(LogPosition position)
+    public void WritePosition(LogPosition position)
     {
-        Number(position.Term.Value);
-        Number(position.Index.Value);
+        WriteInt64(position.Term.Value);
+        WriteInt64(position.Index.Value);
     }
 
-    public void Bytes(ReadOnlySpan<byte> bytes)
+    public void WriteBytes(ReadOnlySpan<byte> bytes)
     {
-        Count(bytes.Length);
+        WriteCount(bytes.Length);
         bytes.CopyTo(_destination[Written..]);
         Written += bytes.Length;
     }

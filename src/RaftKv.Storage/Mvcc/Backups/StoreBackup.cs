@@ -18,7 +18,7 @@ public sealed class StoreBackup : IDisposable
     private readonly TreeStore _store;
     private readonly MetaPage _meta;
     private readonly PageReader _reader;
-    private readonly byte[] _head = new byte[PageFile.MetaAreaBytes];
+    private readonly byte[] _metaArea = new byte[PageFile.MetaAreaBytes];
     private bool _ended;
 
     internal StoreBackup(TreeStore store)
@@ -26,10 +26,10 @@ public sealed class StoreBackup : IDisposable
         _store = store;
         _reader = store.BeginBackup(out MetaPage meta);
         _meta = meta;
-        meta.Write(_head.AsSpan((int)(meta.Sequence % 2) * MetaPage.SlotBytes));
+        meta.Write(_metaArea.AsSpan((int)(meta.Sequence % 2) * MetaPage.SlotBytes));
         Length = Math.Max(store.File.OffsetOf(meta.PageCount), PageFile.MetaAreaBytes);
-        Position = new StorePosition(meta.Marks[MvccMetaField.AppliedTerm], meta.Marks[MvccMetaField.AppliedIndex]);
-        Revision = meta.Marks[MvccMetaField.Revision] + 1;
+        Position = new StorePosition(meta.MetaFields[MvccMetaField.AppliedTerm], meta.MetaFields[MvccMetaField.AppliedIndex]);
+        Revision = meta.MetaFields[MvccMetaField.Revision] + 1;
     }
 
     /// <summary>The size of the copy, in bytes.</summary>
@@ -45,7 +45,7 @@ public sealed class StoreBackup : IDisposable
     internal DumpWriter OpenDump() => new(_store, _meta);
 
     /// <inheritdoc cref="MvccMetaField.ErasedRevision"/>
-    internal long ErasedRevision => _meta.Marks[MvccMetaField.ErasedRevision];
+    internal long ErasedRevision => _meta.MetaFields[MvccMetaField.ErasedRevision];
 
     /// <summary>Reads a part of the copy.</summary>
     /// <param name="offset">The offset in the copy, in bytes.</param>
@@ -56,12 +56,12 @@ public sealed class StoreBackup : IDisposable
         ObjectDisposedException.ThrowIf(_ended, this);
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(offset, Length - destination.Length);
-        if (offset < _head.Length)
+        if (offset < _metaArea.Length)
         {
-            int fromHead = (int)Math.Min(_head.Length - offset, destination.Length);
-            _head.AsSpan((int)offset, fromHead).CopyTo(destination);
-            destination = destination[fromHead..];
-            offset += fromHead;
+            int metaBytes = (int)Math.Min(_metaArea.Length - offset, destination.Length);
+            _metaArea.AsSpan((int)offset, metaBytes).CopyTo(destination);
+            destination = destination[metaBytes..];
+            offset += metaBytes;
         }
         if (!destination.IsEmpty)
             _store.File.ReadOrZero(offset, destination);

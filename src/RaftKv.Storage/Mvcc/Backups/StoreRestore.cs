@@ -51,7 +51,8 @@ public sealed class StoreRestore : IDisposable
     }
 
     /// <summary>Wraps a store file that was built from verified data and flushed, so that only <see cref="Complete"/> remains.</summary>
-    internal static StoreRestore OfVerified(IStorageDirectory directory, string name) => new(directory, name, file: null) { _isVerified = true };
+    internal static StoreRestore FromVerifiedFile(IStorageDirectory directory, string name) =>
+        new(directory, name, file: null) { _isVerified = true };
 
     /// <summary>Writes a part of the copy. It is durable after the next <see cref="Flush"/>.</summary>
     public void Write(long offset, ReadOnlySpan<byte> piece)
@@ -76,10 +77,10 @@ public sealed class StoreRestore : IDisposable
         file.Flush();
         file.Dispose();
         _file = null;
-        DumpFile.ExpandInPlace(_directory, _name);
+        DumpFileConverter.ConvertToStoreInPlace(_directory, _name);
         using (TreeStore copy = TreeStore.OpenExisting(_directory, _name, 1 << 20))
         {
-            CheckReport report = new StoreCheck(copy).Run();
+            CheckReport report = new StoreIntegrityChecker(copy).Run();
             if (!report.IsClean)
                 throw new StorageCorruptException(_name, 0, $"the copy is damaged: {report.Defects[0]}");
         }
@@ -92,7 +93,7 @@ public sealed class StoreRestore : IDisposable
     {
         if (!_isVerified)
             Verify();
-        TemporaryFile.Commit(_directory, _name, MvccStore.FileName, replaces: true);
+        TemporaryFile.Commit(_directory, _name, MvccStore.FileName, overwrite: true);
     }
 
     /// <summary>Ends the restore without replacing the store. A later restore can resume from the flushed parts.</summary>

@@ -16,13 +16,14 @@ public static class StoreInspector
     /// <exception cref="ArgumentException">The directory holds no store.</exception>
     public static StoreInspection Inspect(IStorageDirectory directory)
     {
-        using ExpandedStore expanded = Expand(directory, onDamage: null);
+        using UncompressedStoreDirectory expanded = Expand(directory, onDamage: null);
         using TreeStore store = TreeStore.OpenExisting(expanded.Files, MvccStore.FileName, CacheBytes);
-        MetaPage meta = store.Durable;
-        long[] marks = meta.Marks;
-        return new StoreInspection(meta.PageSizeBytes, meta.Sequence, marks[MvccMetaField.Revision] + 1, marks[MvccMetaField.CompactedRevision],
-            new StorePosition(marks[MvccMetaField.AppliedTerm], marks[MvccMetaField.AppliedIndex]), meta.Trees[MvccTree.Keys].Count,
-            meta.Trees[MvccTree.History].Count + marks[MvccMetaField.CarriedVersions],
+        MetaPage meta = store.LastCheckpoint;
+        long[] metaFields = meta.MetaFields;
+        return new StoreInspection(
+            meta.PageSizeBytes, meta.Sequence, metaFields[MvccMetaField.Revision] + 1, metaFields[MvccMetaField.CompactedRevision],
+            new StorePosition(metaFields[MvccMetaField.AppliedTerm], metaFields[MvccMetaField.AppliedIndex]), meta.Trees[MvccTreeId.Keys].Count,
+            meta.Trees[MvccTreeId.History].Count + metaFields[MvccMetaField.EmbeddedVersionCount],
             store.File.OffsetOf(meta.PageCount), store.File.OffsetOf(store.FreeList.FreeCount));
     }
 
@@ -36,18 +37,19 @@ public static class StoreInspector
     /// <exception cref="ArgumentException">The directory holds no store.</exception>
     public static CheckReport Check(IStorageDirectory directory, Action<StoreProgress>? progress = null)
     {
-        List<string> lost = [];
-        using ExpandedStore expanded = Expand(directory, (damage, _) => lost.Add(damage.Message));
+        List<string> damageMessages = [];
+        using UncompressedStoreDirectory expanded = Expand(directory, (damage, _) => damageMessages.Add(damage.Message));
         using TreeStore store = TreeStore.OpenExisting(expanded.Files, MvccStore.FileName, CacheBytes);
-        CheckReport report = new StoreCheck(store, progress).Run();
-        return new CheckReport([.. lost.Take(TreeChecker.DefectsMax), .. report.Defects], report.PagesReachable, report.PagesFree, report.Pages);
+        CheckReport report = new StoreIntegrityChecker(store, progress).Run();
+        return new CheckReport(
+            [.. damageMessages.Take(TreeChecker.DefectsMax), .. report.Defects], report.PagesReachable, report.PagesFree, report.Pages);
     }
 
-    private static ExpandedStore Expand(IStorageDirectory directory, Action<StorageCorruptException, int>? onDamage)
+    private static UncompressedStoreDirectory Expand(IStorageDirectory directory, Action<StorageCorruptException, int>? onDamage)
     {
         ArgumentNullException.ThrowIfNull(directory);
         if (!directory.Exists(MvccStore.FileName))
             throw new ArgumentException($"{directory.Path} holds no {MvccStore.FileName}.", nameof(directory));
-        return ExpandedStore.Open(directory, onDamage);
+        return UncompressedStoreDirectory.Open(directory, onDamage);
     }
 }

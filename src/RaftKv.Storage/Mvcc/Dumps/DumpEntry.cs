@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Mvcc;
 internal readonly ref struct DumpEntry
 {
     /// <summary>The tree number of the entry that ends a dump.</summary>
-    public const int End = byte.MaxValue;
+    public const int EndMarker = byte.MaxValue;
 
     // The tree, and the lengths of key, head and value.
     private const int HeaderBytes = 1 + 2 + 2 + 4;
@@ -19,23 +19,24 @@ internal readonly ref struct DumpEntry
 
     public ReadOnlySpan<byte> Key { get; private init; }
 
-    public ReadOnlySpan<byte> Head { get; private init; }
+    public ReadOnlySpan<byte> ValueHeader { get; private init; }
 
     public ReadOnlySpan<byte> Value { get; private init; }
 
     /// <summary>Appends an entry, and returns the space for its value, which the caller must fill before it appends another.</summary>
-    public static Span<byte> Write(ArrayBufferWriter<byte> entries, int tree, ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> head, int valueLength)
+    public static Span<byte> Write(
+        ArrayBufferWriter<byte> entries, int tree, ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> valueHeader, int valueLength)
     {
-        int valueAt = HeaderBytes + key.Length + head.Length;
-        Span<byte> entry = entries.GetSpan(valueAt + valueLength);
+        int valueOffset = HeaderBytes + key.Length + valueHeader.Length;
+        Span<byte> entry = entries.GetSpan(valueOffset + valueLength);
         entry[0] = (byte)tree;
         BinaryPrimitives.WriteUInt16LittleEndian(entry[1..], (ushort)key.Length);
-        BinaryPrimitives.WriteUInt16LittleEndian(entry[3..], (ushort)head.Length);
+        BinaryPrimitives.WriteUInt16LittleEndian(entry[3..], (ushort)valueHeader.Length);
         BinaryPrimitives.WriteInt32LittleEndian(entry[5..], valueLength);
         key.CopyTo(entry[HeaderBytes..]);
-        head.CopyTo(entry[(HeaderBytes + key.Length)..]);
-        entries.Advance(valueAt + valueLength);
-        return entry.Slice(valueAt, valueLength);
+        valueHeader.CopyTo(entry[(HeaderBytes + key.Length)..]);
+        entries.Advance(valueOffset + valueLength);
+        return entry.Slice(valueOffset, valueLength);
     }
 
     /// <summary>Reads the first entry, and advances the source.</summary>
@@ -47,7 +48,7 @@ internal readonly ref struct DumpEntry
         {
             Tree = header[0],
             Key = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[1..])),
-            Head = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[3..])),
+            ValueHeader = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[3..])),
             Value = Take(ref source, BinaryPrimitives.ReadUInt32LittleEndian(header[5..])),
         };
     }

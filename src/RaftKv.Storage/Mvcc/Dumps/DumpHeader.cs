@@ -4,25 +4,25 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>The first block of a dump: the store's page size and marks.</summary>
-internal sealed class DumpHeader(int pageSizeBytes, long[] marks)
+internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
 {
     // The last mark counts the pages of the source's file.
-    private const int MarkCount = MetaPage.RunPagesMark;
-    private const int Bytes = sizeof(int) + MarkCount * sizeof(long);
+    private const int MetaFieldCount = MetaPage.OverflowPagesField;
+    private const int Bytes = sizeof(int) + MetaFieldCount * sizeof(long);
 
     /// <summary>The bytes that precede the header. A store's file begins with zeros or with <c>RFKVSTR1</c>.</summary>
     public static ReadOnlySpan<byte> Magic => "RFKVDMP1"u8;
 
     public int PageSizeBytes => pageSizeBytes;
 
-    public ReadOnlySpan<long> Marks => marks.AsSpan(0, MarkCount);
+    public ReadOnlySpan<long> MetaFields => metaFields.AsSpan(0, MetaFieldCount);
 
     public byte[] Encode()
     {
         byte[] bytes = new byte[Bytes];
         BinaryPrimitives.WriteInt32LittleEndian(bytes, pageSizeBytes);
-        for (int i = 0; i < MarkCount; i++)
-            BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(sizeof(int) + i * sizeof(long)), marks[i]);
+        for (int i = 0; i < MetaFieldCount; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(sizeof(int) + i * sizeof(long)), metaFields[i]);
         return bytes;
     }
 
@@ -30,7 +30,7 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] marks)
     /// <exception cref="InvalidDataException">The header is damaged or incomplete.</exception>
     public static DumpHeader? Find(IEnumerable<ReadOnlyMemory<byte>> export)
     {
-        BlockReader blocks = new(Magic.Length);
+        CompressedBlockReader blocks = new(Magic.Length);
         int matched = 0;
         foreach (ReadOnlyMemory<byte> piece in export)
         {
@@ -51,11 +51,11 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] marks)
         int pageSize = bytes.Length == Bytes ? BinaryPrimitives.ReadInt32LittleEndian(bytes) : 0;
         if (pageSize is < PageFile.PageSizeMin or > PageFile.PageSizeMax || !int.IsPow2(pageSize))
             throw new InvalidDataException("the first block does not describe a store");
-        long[] marks = new long[MarkCount];
-        for (int i = 0; i < MarkCount; i++)
-            marks[i] = BinaryPrimitives.ReadInt64LittleEndian(bytes[(sizeof(int) + i * sizeof(long))..]);
-        if (marks[MetaPage.VersionMark] is (< 0 or > MetaPage.VersionMax) and var version)
+        long[] metaFields = new long[MetaFieldCount];
+        for (int i = 0; i < MetaFieldCount; i++)
+            metaFields[i] = BinaryPrimitives.ReadInt64LittleEndian(bytes[(sizeof(int) + i * sizeof(long))..]);
+        if (metaFields[MetaPage.FormatVersionField] is (< 0 or > MetaPage.VersionMax) and var version)
             throw new InvalidDataException($"the store has format version {version}; this library supports versions up to {MetaPage.VersionMax}");
-        return new DumpHeader(pageSize, marks);
+        return new DumpHeader(pageSize, metaFields);
     }
 }

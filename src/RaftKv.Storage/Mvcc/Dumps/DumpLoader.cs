@@ -5,14 +5,14 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Builds a store file from the bytes of a dump, as they arrive.</summary>
 /// <param name="directory">The directory for the new file.</param>
 /// <param name="name">The new file's temporary name.</param>
-/// <param name="source">The name of the dump in errors.</param>
-internal sealed class DumpLoader(IStorageDirectory directory, string name, string source) : IDisposable
+/// <param name="sourceName">The name of the dump in errors.</param>
+internal sealed class DumpLoader(IStorageDirectory directory, string name, string sourceName) : IDisposable
 {
-    private BlockReader _blocks = new(DumpHeader.Magic.Length);
+    private CompressedBlockReader _blocks = new(DumpHeader.Magic.Length);
     private StoreFileBuilder? _builder;
 
     /// <summary>The tree of the last entry that was loaded, or null before the header.</summary>
-    public int? Tree => _builder?.Tree;
+    public int? CurrentTree => _builder?.CurrentTree;
 
     /// <summary>Loads the next bytes. The first call begins after <see cref="DumpHeader.Magic"/>.</summary>
     /// <exception cref="StorageCorruptException">The dump is damaged.</exception>
@@ -31,7 +31,7 @@ internal sealed class DumpLoader(IStorageDirectory directory, string name, strin
         }
         catch (InvalidDataException damage)
         {
-            throw new StorageCorruptException(source, offset, $"the copy is damaged: {damage.Message}");
+            throw new StorageCorruptException(sourceName, offset, $"the copy is damaged: {damage.Message}");
         }
         catch (StorageFullException)
         {
@@ -41,16 +41,16 @@ internal sealed class DumpLoader(IStorageDirectory directory, string name, strin
     }
 
     /// <summary>Continues with the block at an offset, and gives up the blocks before it. The header must have been loaded.</summary>
-    public void SkipTo(long offset) => _blocks = new BlockReader(offset);
+    public void SkipTo(long offset) => _blocks = new CompressedBlockReader(offset);
 
     /// <summary>Throws unless exactly the whole dump has arrived.</summary>
     /// <exception cref="StorageCorruptException">The dump is truncated, or other bytes follow it.</exception>
     public void RequireEnd()
     {
-        if (Tree != DumpEntry.End)
-            throw new StorageCorruptException(source, _blocks.Offset, "the copy is incomplete: it ends before its last block");
-        if (_blocks.IsInBlock)
-            throw new StorageCorruptException(source, _blocks.Offset, "the copy is damaged: other bytes follow its last block");
+        if (CurrentTree != DumpEntry.EndMarker)
+            throw new StorageCorruptException(sourceName, _blocks.Offset, "the copy is incomplete: it ends before its last block");
+        if (_blocks.HasPartialBlock)
+            throw new StorageCorruptException(sourceName, _blocks.Offset, "the copy is damaged: other bytes follow its last block");
     }
 
     /// <summary>Makes the file durable with the entries that were loaded, and closes it.</summary>

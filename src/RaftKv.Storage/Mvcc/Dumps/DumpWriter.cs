@@ -13,18 +13,18 @@ internal sealed class DumpWriter : IDisposable
     private const long CacheBytes = 1 << 20;
 
     // A transfer resumes at most some socket buffers before its last read. These limits let it go back 64 MiB without starting again.
-    private const int RestartsMax = 256;
-    private const int RestartDistanceBytes = 256 << 10;
+    private const int ResumePointsMax = 256;
+    private const int ResumePointIntervalBytes = 256 << 10;
 
     private readonly TreePageCache _cache;
     private readonly PageReader _reader;
-    private readonly DumpScan _scan;
-    private readonly BlockWriter _blocks = new();
+    private readonly DumpEntryScanner _scan;
+    private readonly CompressedBlockWriter _blocks = new();
     private readonly byte[] _preamble;
-    private readonly List<(long Offset, DumpScan.Position Position)> _restarts = [];
+    private readonly List<(long Offset, DumpEntryScanner.Position Position)> _resumePoints = [];
     private ReadOnlyMemory<byte> _block;
     private long _blockOffset;
-    private DumpScan.Position? _next = DumpScan.Start;
+    private DumpEntryScanner.Position? _next = DumpEntryScanner.Start;
 
     /// <param name="store">The store.</param>
     /// <param name="checkpoint">A durable checkpoint, which the caller keeps pinned.</param>
@@ -33,8 +33,8 @@ internal sealed class DumpWriter : IDisposable
         ReaderRegistry readers = new();
         _cache = new TreePageCache(store.File, readers, CacheBytes);
         _reader = new PageReader(_cache, readers, readers.Acquire());
-        _scan = new DumpScan(new VersionReader(store, _reader, checkpoint.Trees, checkpoint.Marks));
-        byte[] header = new DumpHeader(checkpoint.PageSizeBytes, checkpoint.Marks).Encode();
+        _scan = new DumpEntryScanner(new VersionReader(store, _reader, checkpoint.Trees, checkpoint.MetaFields));
+        byte[] header = new DumpHeader(checkpoint.PageSizeBytes, checkpoint.MetaFields).Encode();
         _block = _preamble = [.. DumpHeader.Magic, .. _blocks.Write(header, DumpHeader.Magic.Length).Span];
     }
 
@@ -73,22 +73,22 @@ internal sealed class DumpWriter : IDisposable
         _cache.Dispose();
     }
 
-    private void WriteBlock(DumpScan.Position position)
+    private void WriteBlock(DumpEntryScanner.Position position)
     {
-        ReadOnlySpan<byte> entries = _scan.Read(position, out DumpScan.Position? next);
+        ReadOnlySpan<byte> entries = _scan.Read(position, out DumpEntryScanner.Position? next);
         (_blockOffset, _next) = (_blockOffset + _block.Length, next);
         _block = _blocks.Write(entries, _blockOffset);
-        if (_blockOffset - (_restarts is [.., var last] ? last.Offset : 0) < RestartDistanceBytes)
+        if (_blockOffset - (_resumePoints is [.., var last] ? last.Offset : 0) < ResumePointIntervalBytes)
             return;
-        if (_restarts.Count == RestartsMax)
-            _restarts.RemoveAt(0);
-        _restarts.Add((_blockOffset, position));
+        if (_resumePoints.Count == ResumePointsMax)
+            _resumePoints.RemoveAt(0);
+        _resumePoints.Add((_blockOffset, position));
     }
 
     private void Rewind(long offset)
     {
-        _restarts.RemoveAll(restart => restart.Offset > offset);
-        (_blockOffset, _next) = _restarts is [.., var last] ? last : (0, DumpScan.Start);
+        _resumePoints.RemoveAll(resumePoint => resumePoint.Offset > offset);
+        (_blockOffset, _next) = _resumePoints is [.., var last] ? last : (0, DumpEntryScanner.Start);
         _block = _blockOffset == 0 ? _preamble : default(ReadOnlyMemory<byte>);
     }
 }

@@ -4,7 +4,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Writes a new store file from the entries of a <see cref="DumpScan"/>. Its pages contain nothing but those entries.</summary>
+/// <summary>Writes a new store file from the entries of a <see cref="DumpEntryScanner"/>. Its pages contain nothing but those entries.</summary>
 /// <remarks>The file is a valid store only after <see cref="Complete"/>, so the caller must give it a temporary name.</remarks>
 internal sealed class StoreFileBuilder : IDisposable
 {
@@ -14,7 +14,7 @@ internal sealed class StoreFileBuilder : IDisposable
 
     private readonly TreeStore _store;
     private readonly TreeTransaction _transaction;
-    private readonly FragmentLoader _fragments;
+    private readonly FragmentBulkLoader _fragments;
     private readonly byte[] _cell;
     private TreeBulkLoader? _loader;
     private long _writtenBackEnd;
@@ -27,14 +27,14 @@ internal sealed class StoreFileBuilder : IDisposable
             StoreFile.Initialize(file, header.PageSizeBytes);
         _store = TreeStore.OpenExisting(directory, name, CacheBytes);
         _transaction = _store.BeginWrite();
-        header.Marks.CopyTo(_transaction.Marks);
-        _transaction.Marks[MvccMetaField.CarriedVersions] = _transaction.Marks[MetaPage.UnpackedMark] = 0;
-        _store.Writer.Values.Loader = _fragments = new FragmentLoader(_store.Pages, _transaction);
+        header.MetaFields.CopyTo(_transaction.MetaFields);
+        _transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] = _transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
+        _store.Writer.Values.Loader = _fragments = new FragmentBulkLoader(_store.Pages, _transaction);
         _cell = new byte[header.PageSizeBytes];
     }
 
-    /// <summary>The tree of the last entry, or <see cref="DumpEntry.End"/> once all entries were added.</summary>
-    public int Tree { get; private set; } = MvccTree.Keys;
+    /// <summary>The tree of the last entry, or <see cref="DumpEntry.EndMarker"/> once all entries were added.</summary>
+    public int CurrentTree { get; private set; } = MvccTreeId.Keys;
 
     /// <summary>Adds the entries of a block.</summary>
     /// <exception cref="InvalidDataException">An entry is invalid or out of order.</exception>
@@ -43,12 +43,12 @@ internal sealed class StoreFileBuilder : IDisposable
         while (!entries.IsEmpty)
         {
             DumpEntry entry = DumpEntry.Take(ref entries);
-            if (Tree == DumpEntry.End || entry.Tree < Tree || entry.Tree is > MvccTree.Blobs and not DumpEntry.End)
-                throw new InvalidDataException($"an entry of tree {entry.Tree} follows one of tree {Tree}");
-            if (entry.Tree > Tree)
+            if (CurrentTree == DumpEntry.EndMarker || entry.Tree < CurrentTree || entry.Tree is > MvccTreeId.Blobs and not DumpEntry.EndMarker)
+                throw new InvalidDataException($"an entry of tree {entry.Tree} follows one of tree {CurrentTree}");
+            if (entry.Tree > CurrentTree)
                 EndTree();
-            Tree = entry.Tree;
-            if (Tree != DumpEntry.End)
+            CurrentTree = entry.Tree;
+            if (CurrentTree != DumpEntry.EndMarker)
                 Add(entry);
         }
         // The disk works while the next entries arrive, so the final flush has little left to do.
@@ -96,22 +96,22 @@ internal sealed class StoreFileBuilder : IDisposable
 
     private void Add(in DumpEntry entry)
     {
-        _loader ??= new TreeBulkLoader(_store.Pages, _transaction, Tree);
+        _loader ??= new TreeBulkLoader(_store.Pages, _transaction, CurrentTree);
         if (_loader.Count > 0 && entry.Key.SequenceCompareTo(_loader.LastKey) <= 0)
-            throw new InvalidDataException($"the keys of tree {Tree} are out of order");
-        if (!DumpEntryRules.IsValid(entry, out bool carriesVersion))
-            throw new InvalidDataException($"an entry of tree {Tree} is malformed");
-        int capacity = DumpEntryRules.CellBytesMax(entry, _store.PageSizeBytes);
-        bool isRun = entry.Head.Length + entry.Value.Length > capacity;
-        int length = entry.Head.Length + (isRun ? RunReference.Bytes : entry.Value.Length);
+            throw new InvalidDataException($"the keys of tree {CurrentTree} are out of order");
+        if (!DumpEntryValidator.IsValid(entry, out bool embedsPreviousVersion))
+            throw new InvalidDataException($"an entry of tree {CurrentTree} is malformed");
+        int capacity = DumpEntryValidator.CellBytesMax(entry, _store.PageSizeBytes);
+        bool isOverflow = entry.ValueHeader.Length + entry.Value.Length > capacity;
+        int length = entry.ValueHeader.Length + (isOverflow ? OverflowReference.Bytes : entry.Value.Length);
         if (length > capacity)
-            throw new InvalidDataException($"an entry of tree {Tree} does not fit in a page");
-        entry.Head.CopyTo(_cell);
-        if (isRun)
-            _store.Writer.WriteValue(_transaction, entry.Value).Write(_cell.AsSpan(entry.Head.Length));
+            throw new InvalidDataException($"an entry of tree {CurrentTree} does not fit in a page");
+        entry.ValueHeader.CopyTo(_cell);
+        if (isOverflow)
+            _store.Writer.WriteValue(_transaction, entry.Value).Write(_cell.AsSpan(entry.ValueHeader.Length));
         else
-            entry.Value.CopyTo(_cell.AsSpan(entry.Head.Length));
-        _loader.Add(entry.Key, _cell.AsSpan(0, length), isRun);
-        _transaction.Marks[MvccMetaField.CarriedVersions] += carriesVersion ? 1 : 0;
+            entry.Value.CopyTo(_cell.AsSpan(entry.ValueHeader.Length));
+        _loader.Add(entry.Key, _cell.AsSpan(0, length), isOverflow);
+        _transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] += embedsPreviousVersion ? 1 : 0;
     }
 }

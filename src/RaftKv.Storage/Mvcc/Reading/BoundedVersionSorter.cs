@@ -7,17 +7,17 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class BoundedVersionSorter(long bytesMax)
 {
     private const int EntryBytes = 32;
-    private const int ValueBytesKept = 64;
+    private const int RetainedValueBytesMax = 64;
 
     // Both arrays grow by doubling, so only half of the limit is filled.
     private readonly long _usedBytesMax = Math.Min(bytesMax, Array.MaxLength) / 2;
     private readonly List<Entry> _entries = [];
     private byte[] _bytes = [];
     private int _length;
-    private (long Revision, int Order)? _end;
+    private (long Revision, int Order)? _cutoffPosition;
 
     /// <summary>Whether later versions were dropped since <see cref="Clear"/>.</summary>
-    public bool HasDropped => _end is not null;
+    public bool HasDropped => _cutoffPosition is not null;
 
     /// <summary>The versions. They are valid until the next change.</summary>
     public ReadOnlySpan<Entry> Entries => CollectionsMarshal.AsSpan(_entries);
@@ -25,19 +25,19 @@ internal sealed class BoundedVersionSorter(long bytesMax)
     public void Clear()
     {
         _entries.Clear();
-        (_length, _end) = (0, null);
+        (_length, _cutoffPosition) = (0, null);
     }
 
     public void Add(ReadOnlySpan<byte> key, in VersionRecord version)
     {
-        if (_end is { } end && version.Position.CompareTo(end) > 0)
+        if (_cutoffPosition is { } end && version.Position.CompareTo(end) > 0)
             return;
-        int needed = _length + key.Length + VersionRecord.HeaderBytesMax + ValueBytesKept;
+        int needed = _length + key.Length + VersionRecord.HeaderBytesMax + RetainedValueBytesMax;
         if (needed > _bytes.Length)
             Array.Resize(ref _bytes, (int)Math.Max(needed, Math.Min(2L * _bytes.Length, _usedBytesMax)));
         key.CopyTo(_bytes.AsSpan(_length));
-        int versionLength = version.Value.Length > ValueBytesKept ? 0 : version.Write(_bytes.AsSpan(_length + key.Length));
-        _entries.Add(new Entry(version.ModRevision, version.Order, _length, key.Length, versionLength, version.IsRun));
+        int versionLength = version.Value.Length > RetainedValueBytesMax ? 0 : version.Write(_bytes.AsSpan(_length + key.Length));
+        _entries.Add(new Entry(version.ModRevision, version.SubRevision, _length, key.Length, versionLength, version.IsOverflow));
         _length += key.Length + versionLength;
         if (_length + ((long)_entries.Count * EntryBytes) > _usedBytesMax && _entries.Count > 1)
             DropLaterHalf();
@@ -54,7 +54,7 @@ internal sealed class BoundedVersionSorter(long bytesMax)
     private void DropLaterHalf()
     {
         Sort();
-        _end = _entries[(_entries.Count / 2) - 1].Position;
+        _cutoffPosition = _entries[(_entries.Count / 2) - 1].Position;
         CollectionsMarshal.SetCount(_entries, _entries.Count / 2);
         Span<Entry> remaining = CollectionsMarshal.AsSpan(_entries);
         remaining.Sort(static (left, right) => left.Offset.CompareTo(right.Offset));
@@ -67,10 +67,12 @@ internal sealed class BoundedVersionSorter(long bytesMax)
         }
     }
 
-    public readonly record struct Entry(long Revision, int Order, int Offset, int KeyLength, int VersionLength, bool IsRun) : IComparable<Entry>
+    public readonly record struct Entry(long Revision, int SubRevision, int Offset, int KeyLength, int VersionLength, bool IsOverflow)
+        : IComparable<Entry>
     {
-        public (long Revision, int Order) Position => (Revision, Order);
+        public (long Revision, int Order) Position => (Revision, SubRevision);
 
-        public int CompareTo(Entry other) => Revision == other.Revision ? Order.CompareTo(other.Order) : Revision.CompareTo(other.Revision);
+        public int CompareTo(Entry other) =>
+            Revision == other.Revision ? SubRevision.CompareTo(other.SubRevision) : Revision.CompareTo(other.Revision);
     }
 }

@@ -4,11 +4,11 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Iterates in key order over the keys that have a waiting version, by merging the two trees that list them.</summary>
 /// <param name="versions">The view to read.</param>
-/// <param name="recentOnly">Whether to read only <see cref="MvccTree.BufferedKeys"/>.</param>
+/// <param name="recentOnly">Whether to read only <see cref="MvccTreeId.BufferedKeys"/>.</param>
 internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly = false)
 {
-    private readonly SourceCursor _recent = new(versions, MvccTree.BufferedKeys);
-    private readonly SourceCursor _older = new(versions, MvccTree.OlderBufferedKeys);
+    private readonly SourceCursor _recent = new(versions, MvccTreeId.BufferedKeys);
+    private readonly SourceCursor _older = new(versions, MvccTreeId.OlderBufferedKeys);
     private SourceCursor? _current;    // the cursor that has the current key; null after the last key
     private bool _hasBegun;
 
@@ -21,7 +21,7 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
     public ReadOnlySpan<byte> Generation => _current!.Generation;
 
     /// <summary>The current key's newest version. It is valid until the reader's access ends.</summary>
-    public ReadOnlySpan<byte> Version => BufferedVersion.Get(versions.Reader, versions.Trees, Key, Generation);
+    public ReadOnlySpan<byte> Version => BufferedVersionLookup.Get(versions.Reader, versions.Trees, Key, Generation);
 
     public void SeekAtLeast(ReadOnlySpan<byte> key)
     {
@@ -45,9 +45,9 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
         _hasBegun = true;
         while (_current is not null)
         {
-            int order = Key.SequenceCompareTo(key);
-            if (order >= 0)
-                return order == 0;
+            int comparison = Key.SequenceCompareTo(key);
+            if (comparison >= 0)
+                return comparison == 0;
             MoveNext();
         }
         return false;
@@ -56,17 +56,17 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
     // Selects the cursor with the smaller key. If both have the same key, the entry in BufferedKeys is newer and wins.
     private void SelectSmallest()
     {
-        int order = !_older.IsValid ? -1 : !_recent.IsValid ? 1 : _recent.Key.SequenceCompareTo(_older.Key);
-        if (order == 0)
+        int comparison = !_older.IsValid ? -1 : !_recent.IsValid ? 1 : _recent.Key.SequenceCompareTo(_older.Key);
+        if (comparison == 0)
             _older.MoveNext();
-        _current = order <= 0 ? _recent : _older;
+        _current = comparison <= 0 ? _recent : _older;
         _current = _current.IsValid ? _current : null;
     }
 
     private sealed class SourceCursor(VersionReader versions, int tree)
     {
         private readonly TreeCursor _cursor = new(versions.Reader, versions.Trees[tree].Root);
-        private readonly byte[] _generation = new byte[BufferedVersion.GenerationBytes];
+        private readonly byte[] _generation = new byte[BufferedVersionLookup.GenerationBytes];
         private byte[] _key = [];
         private int _keyLength;
 
@@ -85,7 +85,7 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
             IsValid = found;
             if (!found)
                 return;
-            _keyLength = _cursor.CopyKey(Scratch.Reserve(ref _key, _cursor.KeyLength));
+            _keyLength = _cursor.CopyKey(ScratchBuffer.Reserve(ref _key, _cursor.KeyLength));
             _cursor.Value.CopyTo(_generation);
         }
     }

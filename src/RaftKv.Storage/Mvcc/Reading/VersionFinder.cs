@@ -6,18 +6,18 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Finds the version that a key had at a past position (revision and order).</summary>
 /// <remarks>
 /// A replaced version is stored with the change that replaced it, or in the history tree if that change is in format 2 or has no room for it. A
-/// lookup therefore follows a chain backward from a later change. To keep chains short, every 64th version leaves a milestone, which is a history
+/// lookup therefore follows a chain backward from a later change. To keep chains short, every 64th version leaves a chain anchor, which is a history
 /// entry without a value. The lookup starts at the key's first history entry after the position.
 /// </remarks>
 internal sealed class VersionFinder(VersionReader versions)
 {
-    /// <summary>The number of versions of a key between two milestones.</summary>
-    public const int MilestoneDistance = 64;
+    /// <summary>The number of versions of a key between two chain anchors.</summary>
+    public const int VersionsPerChainAnchor = 64;
 
     // The most steps to follow back from the newest version. For longer chains, searching the history tree is faster.
-    private const int NewestStepsMax = 4;
+    private const int StepsFromNewestMax = 4;
 
-    private readonly TreeCursor _history = new(versions.Reader, versions.Trees[MvccTree.History].Root);
+    private readonly TreeCursor _history = new(versions.Reader, versions.Trees[MvccTreeId.History].Root);
     private byte[] _historyKey = [];
 
     /// <summary>Finds a key's last version or tombstone at or before a position. The record is valid until the reader's next access.</summary>
@@ -38,32 +38,32 @@ internal sealed class VersionFinder(VersionReader versions)
     public bool TryFindBefore(ReadOnlySpan<byte> key, (long Revision, int Order)? newest, (long Revision, int Order) position,
         out VersionRecord record)
     {
-        if (versions.Format >= StoreFormat.Carrying)
+        if (versions.Format >= StoreFormat.EmbeddedPreviousVersions)
         {
-            if (newest is not null && TryFollowChain(newest.Value, position, NewestStepsMax, out record))
+            if (newest is not null && TryFollowChain(newest.Value, position, StepsFromNewestMax, out record))
                 return true;
             if (FirstAfter(key, position, newest) is { } later && TryFollowChain(later, position, int.MaxValue, out record))
                 return true;
         }
         bool found = VersionReader.SeekHistory(_history, key, position.Revision, position.Order, exact: false) && !_history.Value.IsEmpty;
-        record = found ? VersionRecord.Parse(_history.Value, _history.IsRun) : default;
+        record = found ? VersionRecord.Parse(_history.Value, _history.IsOverflow) : default;
         return found;
     }
 
     // Returns the position of the key's first history entry after a position, or of its newest version if there is no such entry.
     private (long Revision, int Order)? FirstAfter(ReadOnlySpan<byte> key, (long Revision, int Order) position, (long Revision, int Order)? newest)
     {
-        Scratch.Reserve(ref _historyKey, 2 * HistoryKey.Length(key.Length));
-        int length = HistoryKey.Write(_historyKey, key, position.Revision, position.Order);
+        ScratchBuffer.Reserve(ref _historyKey, 2 * HistoryKeyCodec.Length(key.Length));
+        int length = HistoryKeyCodec.Write(_historyKey, key, position.Revision, position.Order);
         Span<byte> seekKey = _historyKey.AsSpan(0, length);
         bool found = _history.SeekAtLeast(seekKey);
         Span<byte> other = _historyKey.AsSpan(length, length);
         while (found && _history.KeyLength == length)
         {
             _history.CopyKey(other);
-            if (!other[..^HistoryKey.SuffixBytes].SequenceEqual(seekKey[..^HistoryKey.SuffixBytes]))
+            if (!other[..^HistoryKeyCodec.SuffixBytes].SequenceEqual(seekKey[..^HistoryKeyCodec.SuffixBytes]))
                 break;
-            (long Revision, int Order) later = HistoryKey.ReadSuffix(other[^HistoryKey.SuffixBytes..]);
+            (long Revision, int Order) later = HistoryKeyCodec.ReadSuffix(other[^HistoryKeyCodec.SuffixBytes..]);
             if (later.CompareTo(position) > 0)
                 return later;
             found = _history.MoveNext();
@@ -75,17 +75,17 @@ internal sealed class VersionFinder(VersionReader versions)
     // ends, or exceeds the step limit.
     private bool TryFollowChain((long Revision, int Order) from, (long Revision, int Order) position, int stepsMax, out VersionRecord record)
     {
-        PagePointer revisions = versions.Trees[MvccTree.Revisions].Root;
-        Span<byte> changeKey = stackalloc byte[HistoryKey.SuffixBytes];
+        PagePointer revisions = versions.Trees[MvccTreeId.Revisions].Root;
+        Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         for (int steps = 0; steps < stepsMax; steps++)
         {
             versions.Reader.Pin();
-            HistoryKey.WriteSuffix(changeKey, from.Revision, from.Order);
-            Invariant.Check(TreeReader.TryGet(versions.Reader, revisions, changeKey, out ReadOnlySpan<byte> value, out bool isRun));
-            RevisionEntry change = RevisionEntry.Parse(value, isRun);
-            if (!change.HasReplaced)
+            HistoryKeyCodec.WriteSuffix(changeKey, from.Revision, from.Order);
+            Invariant.Check(TreeReader.TryGet(versions.Reader, revisions, changeKey, out ReadOnlySpan<byte> value, out bool isOverflow));
+            RevisionEntry change = RevisionEntry.Parse(value, isOverflow);
+            if (!change.HasPreviousVersion)
                 break;
-            record = change.Replaced;
+            record = change.PreviousVersion;
             if (record.Position.CompareTo(position) <= 0)
                 return true;
             Invariant.Check(record.Position.CompareTo(from) < 0);

@@ -4,20 +4,20 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Reads versions from one state of the trees: either a committed state or that of the open write transaction.</summary>
-internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot[] trees, long[] marks)
+internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot[] trees, long[] metaFields)
 {
     public PageReader Reader => reader;
 
     public TreeRoot[] Trees => trees;
 
-    public long[] Marks => marks;
+    public long[] MetaFields => metaFields;
 
-    public long Revision => marks[MvccMetaField.Revision] + 1;
+    public long Revision => metaFields[MvccMetaField.Revision] + 1;
 
-    public long CompactedRevision => marks[MvccMetaField.CompactedRevision];
+    public long CompactedRevision => metaFields[MvccMetaField.CompactedRevision];
 
     /// <summary>Format of the store, see <see cref="StoreFormat"/>.</summary>
-    public int Format => MetaPage.VersionOf(marks);
+    public int Format => MetaPage.VersionOf(metaFields);
 
     public RevisionStatus StatusOf(long revision)
         => revision > Revision ? RevisionStatus.Future : revision < CompactedRevision ? RevisionStatus.Compacted : RevisionStatus.Ok;
@@ -25,17 +25,17 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     /// <summary>Gets a key's newest version without copying it from its page.</summary>
     public bool TryGetNewest(ReadOnlySpan<byte> key, out VersionRecord record)
     {
-        bool found = TryGetStored(key, out ReadOnlySpan<byte> value, out bool isRun);
-        record = found ? VersionRecord.Parse(value, isRun) : default;
+        bool found = TryGetStored(key, out ReadOnlySpan<byte> value, out bool isOverflow);
+        record = found ? VersionRecord.Parse(value, isOverflow) : default;
         return found;
     }
 
     /// <summary>Like <see cref="TryGetNewest"/>, but does not parse the version.</summary>
-    public bool TryGetStored(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isRun)
+    public bool TryGetStored(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
     {
-        isRun = false;
-        return BufferedVersion.TryGet(reader, trees, key, out value)
-            || TreeReader.TryGet(reader, trees[MvccTree.Keys].Root, key, out value, out isRun);
+        isOverflow = false;
+        return BufferedVersionLookup.TryGet(reader, trees, key, out value)
+            || TreeReader.TryGet(reader, trees[MvccTreeId.Keys].Root, key, out value, out isOverflow);
     }
 
     /// <summary>Reads a key's metadata without allocating.</summary>
@@ -65,7 +65,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         }
     }
 
-    public VersionScan Scan(KeyInterval interval, long revision)
+    public VersionCursor Scan(KeyInterval interval, long revision)
         => new(this, interval, revision);
 
     public RangeResult Range(RangeQuery query)
@@ -79,10 +79,10 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         {
             var interval = new KeyInterval(query.Key, query.RangeEnd);
             if (query.CountOnly)
-                return new RangeResult(RevisionStatus.Ok, [], KeyCount.AtRevision(this, interval, revision), false);
-            if (interval.IsSingle && revision == Revision)
-                return CollectNewest(query);
-            return query.IsSorted ? new SortedRange(this, query, revision).Collect(interval) : Collect(query, interval, revision);
+                return new RangeResult(RevisionStatus.Ok, [], RangeKeyCounter.CountAtRevision(this, interval, revision), false);
+            if (interval.IsSingleKey && revision == Revision)
+                return ReadSingleKey(query);
+            return query.IsSorted ? new SortedRangeReader(this, query, revision).Collect(interval) : ReadRange(query, interval, revision);
         }
         finally
         {
@@ -94,7 +94,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     public StoredVersion Copy(scoped ReadOnlySpan<byte> key, scoped in VersionRecord version, scoped ref byte[] scratch)
     {
         int length = checked(key.Length + (int)version.ValueLength);
-        Span<byte> copy = Scratch.Reserve(ref scratch, length).AsSpan(0, length);
+        Span<byte> copy = ScratchBuffer.Reserve(ref scratch, length).AsSpan(0, length);
         key.CopyTo(copy);
         version.CopyValue(Reader, Trees, copy[key.Length..]);
         return new StoredVersion
@@ -102,7 +102,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
             Key = copy[..key.Length],
             Value = copy[key.Length..],
             Revision = version.ModRevision,
-            Order = version.Order,
+            Order = version.SubRevision,
             CreateRevision = version.CreateRevision,
             Version = version.Version,
             Lease = version.Lease,
@@ -110,7 +110,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     }
 
     // The fast path for an etcd get of a single key: one descent and no cursor.
-    private RangeResult CollectNewest(RangeQuery query)
+    private RangeResult ReadSingleKey(RangeQuery query)
     {
         bool exists = TryGetNewest(query.Key.Span, out VersionRecord record);
         KeyValue[] items = exists && query.PassesFilter(record.ModRevision, record.CreateRevision)
@@ -120,14 +120,14 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     }
 
     // Reads a range in key order.
-    private RangeResult Collect(RangeQuery query, KeyInterval interval, long revision)
+    private RangeResult ReadRange(RangeQuery query, KeyInterval interval, long revision)
     {
-        VersionScan scan = Scan(interval, revision);
+        VersionCursor scan = Scan(interval, revision);
         long limit = query.Limit > 0 ? query.Limit : long.MaxValue;
         long bytesLeft = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
         var items = new List<KeyValue>();
         Memory<byte> buffer = query.Buffer;
-        OverflowRunReader? runs = null;
+        OverflowBatchReader? overflowReader = null;
         long count = 0;
         while (scan.MoveNext())
         {
@@ -138,15 +138,15 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
             bytesLeft -= RangeResult.PairBytes + scan.Key.Length + (query.KeysOnly ? 0 : record.ValueLength);
             if (items.Count == limit || (bytesLeft < 0 && items.Count > 0))
             {
-                runs?.Finish();
-                long total = query.SkipsCount ? items.Count : KeyCount.AtRevision(this, interval, revision);
+                overflowReader?.Finish();
+                long total = query.SkipsCount ? items.Count : RangeKeyCounter.CountAtRevision(this, interval, revision);
                 return new RangeResult(RevisionStatus.Ok, items, total, more: true) { IsCut = items.Count < limit };
             }
-            if (!query.KeysOnly && IsPlainRun(record))
-                runs ??= new OverflowRunReader(store.File);
-            items.Add(Materialize(scan.Key, record, query.KeysOnly, ref buffer, runs));
+            if (!query.KeysOnly && IsUncompressedOverflow(record))
+                overflowReader ??= new OverflowBatchReader(store.File);
+            items.Add(Materialize(scan.Key, record, query.KeysOnly, ref buffer, overflowReader));
         }
-        runs?.Finish();
+        overflowReader?.Finish();
         return new RangeResult(RevisionStatus.Ok, items, count, more: false);
     }
 
@@ -154,11 +154,12 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     public KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly)
     {
         Memory<byte> noBuffer = default;
-        return Materialize(key, record, keysOnly, ref noBuffer, runs: null);
+        return Materialize(key, record, keysOnly, ref noBuffer, overflowReader: null);
     }
 
     // Copies a version. If a run reader is given, a large value is filled in only when that reader finishes.
-    private KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer, OverflowRunReader? runs)
+    private KeyValue Materialize(
+        ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer, OverflowBatchReader? overflowReader)
     {
         long valueLength = record.ValueLength;
         int length = key.Length + (keysOnly ? 0 : (int)valueLength);
@@ -166,8 +167,8 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         if (length <= buffer.Length)
             buffer = buffer[length..];
         key.CopyTo(bytes.Span);
-        if (runs is not null && IsPlainRun(record))
-            runs.Add(RunReference.FromEnd(record.Value), bytes[key.Length..]);
+        if (overflowReader is not null && IsUncompressedOverflow(record))
+            overflowReader.Add(OverflowReference.ReadFromEnd(record.Value), bytes[key.Length..]);
         else if (!keysOnly)
             record.CopyValue(reader, trees, bytes.Span[key.Length..]);
         return new KeyValue(bytes[..key.Length], bytes[key.Length..], record.CreateRevision, record.ModRevision, record.Version, record.Lease)
@@ -176,23 +177,24 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         };
     }
 
-    private static bool IsPlainRun(in VersionRecord record) => record.IsRun && ValueReference.FromEnd(record.Value).IsPlainRun;
+    private static bool IsUncompressedOverflow(in VersionRecord record) =>
+        record.IsOverflow && ValueReference.ReadFromEnd(record.Value).IsUncompressedOverflow;
 
     /// <summary>Moves a cursor to a key's history entry at a position, or to its last entry before that position.</summary>
     /// <param name="cursor">A cursor over the history.</param>
     /// <param name="key">The user's key.</param>
     /// <param name="revision">Its revision.</param>
-    /// <param name="order">Its order inside the revision.</param>
+    /// <param name="subRevision">Its order inside the revision.</param>
     /// <param name="exact">Whether to accept only the entry at exactly that position.</param>
-    public static bool SeekHistory(TreeCursor cursor, ReadOnlySpan<byte> key, long revision, int order, bool exact)
+    public static bool SeekHistory(TreeCursor cursor, ReadOnlySpan<byte> key, long revision, int subRevision, bool exact)
     {
-        Span<byte> seekKey = stackalloc byte[HistoryKey.Length(key.Length)];
-        HistoryKey.Write(seekKey, key, revision, order);
+        Span<byte> seekKey = stackalloc byte[HistoryKeyCodec.Length(key.Length)];
+        HistoryKeyCodec.Write(seekKey, key, revision, subRevision);
         if (!cursor.SeekAtMost(seekKey) || cursor.KeyLength != seekKey.Length)
             return false;
         Span<byte> found = stackalloc byte[seekKey.Length];
         cursor.CopyKey(found);
-        int compared = exact ? seekKey.Length : seekKey.Length - HistoryKey.SuffixBytes;
-        return found[..compared].SequenceEqual(seekKey[..compared]);
+        int comparedLength = exact ? seekKey.Length : seekKey.Length - HistoryKeyCodec.SuffixBytes;
+        return found[..comparedLength].SequenceEqual(seekKey[..comparedLength]);
     }
 }

@@ -21,13 +21,13 @@ internal static class MvccMetaField
     public const int SweepCursor = 8;
 
     /// <summary>The order that the sweep has reached within that revision.</summary>
-    public const int SweepCursorOrder = 9;
+    public const int SweepCursorSubRevision = 9;
 
     /// <summary>How many changes carry a version that they replaced.</summary>
-    public const int CarriedVersions = 10;
+    public const int EmbeddedVersionCount = 10;
 
-    /// <summary>The generation that receives new waiting versions; see <see cref="BufferedVersions"/>.</summary>
-    public const int Generation = 11;
+    /// <summary>The generation that receives new waiting versions; see <see cref="BufferedVersionWriter"/>.</summary>
+    public const int BufferGeneration = 11;
 
     /// <summary>The file holds no bytes of what was deleted or overwritten before this revision.</summary>
     public const int ErasedRevision = 13;

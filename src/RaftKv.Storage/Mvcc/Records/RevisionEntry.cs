@@ -14,125 +14,126 @@ namespace RaftKv.Storage.Mvcc;
 internal readonly ref struct RevisionEntry
 {
     private const byte KindMask = 1;
-    private const byte CarryingFlag = 2;
-    private const byte MilestoneFlag = 4;
+    private const byte EmbeddingFormatFlag = 2;
+    private const byte ChainAnchorFlag = 4;
 
     /// <summary>The maximum size of the header before the key: the form byte and an inline key's length.</summary>
-    public const int HeadBytesMax = 1 + 2;
+    public const int HeaderBytesMax = 1 + 2;
 
     private readonly ReadOnlySpan<byte> _key;
-    private readonly ReadOnlySpan<byte> _replaced;
-    private readonly byte _form;
-    private readonly bool _isRun;
+    private readonly ReadOnlySpan<byte> _previousVersion;
+    private readonly byte _flags;
+    private readonly bool _isOverflow;
 
-    private RevisionEntry(ReadOnlySpan<byte> value, bool isRun)
+    private RevisionEntry(ReadOnlySpan<byte> value, bool isOverflow)
     {
-        _form = value[0];
-        _isRun = isRun;
+        _flags = value[0];
+        _isOverflow = isOverflow;
         _key = value[1..];
-        if (!IsCarrying)
+        if (!UsesEmbeddingFormat)
             return;
         int length = _key[0] & 0x7F;
         int at = 1;
         if (_key[0] > 0x7F)
             length |= _key[at++] << 7;
-        _replaced = _key[(at + length)..];
+        _previousVersion = _key[(at + length)..];
         _key = _key.Slice(at, length);
     }
 
-    public ChangeKind Kind => (ChangeKind)(_form & KindMask);
+    public ChangeKind Kind => (ChangeKind)(_flags & KindMask);
 
     /// <summary>Whether the entry has the carrying form. If not, any replaced version is in the history tree.</summary>
-    public bool IsCarrying => (_form & CarryingFlag) != 0;
+    public bool UsesEmbeddingFormat => (_flags & EmbeddingFormatFlag) != 0;
 
-    /// <summary>Whether the history has a milestone for the change: see <see cref="VersionFinder"/>.</summary>
-    public bool IsMilestone => (_form & MilestoneFlag) != 0;
+    /// <summary>Whether the history has a chain anchor for the change: see <see cref="VersionFinder"/>.</summary>
+    public bool IsChainAnchor => (_flags & ChainAnchorFlag) != 0;
 
     /// <summary>Whether the entry contains a replaced version.</summary>
-    public bool HasReplaced => !_replaced.IsEmpty;
+    public bool HasPreviousVersion => !_previousVersion.IsEmpty;
 
     /// <summary>The stored bytes of the replaced version.</summary>
-    public ReadOnlySpan<byte> ReplacedBytes => _replaced;
+    public ReadOnlySpan<byte> PreviousVersionBytes => _previousVersion;
 
     /// <summary>Whether the value of the replaced version is in an overflow run.</summary>
-    public bool IsReplacedRun => IsCarrying && _isRun;
+    public bool IsPreviousValueOverflow => UsesEmbeddingFormat && _isOverflow;
 
-    public VersionRecord Replaced => VersionRecord.Parse(_replaced, _isRun);
+    public VersionRecord PreviousVersion => VersionRecord.Parse(_previousVersion, _isOverflow);
 
-    public static RevisionEntry Parse(ReadOnlySpan<byte> value, bool isRun) => new(value, isRun);
+    public static RevisionEntry Parse(ReadOnlySpan<byte> value, bool isOverflow) => new(value, isOverflow);
 
     /// <summary>Whether bytes from an untrusted source are long enough for <see cref="Parse"/>.</summary>
     public static bool IsWellFormed(ReadOnlySpan<byte> value) => value switch
     {
-        [var form, ..] when (form & CarryingFlag) == 0 => true,
+        [var flags, ..] when (flags & EmbeddingFormatFlag) == 0 => true,
         [_, <= 0x7F and var length, .. var rest] => length <= rest.Length,
         [_, var low, var high, .. var rest] => ((low & 0x7F) | (high << 7)) <= rest.Length,
         _ => false,
     };
 
-    public static RevisionEntry Of(TreeCursor revisions) => new(revisions.Value, revisions.IsRun);
+    public static RevisionEntry Of(TreeCursor revisions) => new(revisions.Value, revisions.IsOverflow);
 
     /// <summary>Copies the key into a buffer, which grows as needed. For the plain form, this may begin a new access of the reader.</summary>
     public ReadOnlySpan<byte> CopyKey(PageReader reader, TreeRoot[] trees, ref byte[] buffer)
     {
-        bool isRun = _isRun && !IsCarrying;
-        int length = TreeValue.Length(_key, isRun);
-        TreeValue.Copy(reader, trees, _key, isRun, Scratch.Reserve(ref buffer, length));
+        bool isOverflow = _isOverflow && !UsesEmbeddingFormat;
+        int length = TreeValueReader.Length(_key, isOverflow);
+        TreeValueReader.Copy(reader, trees, _key, isOverflow, ScratchBuffer.Reserve(ref buffer, length));
         return buffer.AsSpan(0, length);
     }
 
     /// <summary>Whether a key and a replaced version of the given lengths fit in one entry.</summary>
-    public static bool CanCarry(int pageSizeBytes, int keyLength, int replacedLength)
-        => HeadBytesMax + keyLength + replacedLength <= TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKey.SuffixBytes);
+    public static bool CanEmbedPrevious(int pageSizeBytes, int keyLength, int previousVersionLength)
+        => HeaderBytesMax + keyLength + previousVersionLength <= TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKeyCodec.SuffixBytes);
 
     /// <summary>Puts an entry of the plain form.</summary>
-    public static void Put(TreeStore store, TreeTransaction transaction, ChangeKind kind, ReadOnlySpan<byte> key, long revision, int order)
+    public static void Put(TreeStore store, TreeTransaction transaction, ChangeKind kind, ReadOnlySpan<byte> key, long revision, int subRevision)
     {
-        bool isRun = 1 + key.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKey.SuffixBytes);
-        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(position, revision, order);
-        Span<byte> entry = stackalloc byte[1 + (isRun ? RunReference.Bytes : key.Length)];
+        bool isOverflow = 1 + key.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKeyCodec.SuffixBytes);
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        HistoryKeyCodec.WriteSuffix(position, revision, subRevision);
+        Span<byte> entry = stackalloc byte[1 + (isOverflow ? OverflowReference.Bytes : key.Length)];
         entry[0] = (byte)kind;
-        if (isRun)
+        if (isOverflow)
             store.Writer.WriteValue(transaction, key).Write(entry[1..]);
         else
             key.CopyTo(entry[1..]);
-        store.Writer.Put(transaction, MvccTree.Revisions, position, entry, isRun);
+        store.Writer.Put(transaction, MvccTreeId.Revisions, position, entry, isOverflow);
     }
 
-    /// <summary>Puts an entry of the carrying form. <see cref="CanCarry"/> must be true for it.</summary>
+    /// <summary>Puts an entry of the carrying form. <see cref="CanEmbedPrevious"/> must be true for it.</summary>
     /// <param name="store">The store.</param>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="change">The change's kind, and whether the history tree has a milestone for it.</param>
+    /// <param name="change">The change's kind, and whether the history tree has a chain anchor for it.</param>
     /// <param name="key">The key.</param>
     /// <param name="position">Revision, and order inside it.</param>
-    /// <param name="replaced">The version replaced, as it is stored; empty for none.</param>
-    /// <param name="isRun">Whether the replaced value is in an overflow run. The entry takes ownership of that run.</param>
-    public static void PutCarrying(TreeStore store, TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
-        (long Revision, int Order) position, ReadOnlySpan<byte> replaced, bool isRun)
+    /// <param name="previousVersion">The version replaced, as it is stored; empty for none.</param>
+    /// <param name="isOverflow">Whether the replaced value is in an overflow run. The entry takes ownership of that run.</param>
+    public static void PutWithPrevious(
+        TreeStore store, TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
+        (long Revision, int Order) position, ReadOnlySpan<byte> previousVersion, bool isOverflow)
     {
-        Span<byte> changeKey = stackalloc byte[HistoryKey.SuffixBytes];
-        HistoryKey.WriteSuffix(changeKey, position.Revision, position.Order);
-        Span<byte> entry = stackalloc byte[HeadBytesMax + key.Length + replaced.Length];
-        int length = WriteCarrying(entry, change, key, replaced);
-        store.Writer.Put(transaction, MvccTree.Revisions, changeKey, entry[..length], isRun);
+        Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        HistoryKeyCodec.WriteSuffix(changeKey, position.Revision, position.Order);
+        Span<byte> entry = stackalloc byte[HeaderBytesMax + key.Length + previousVersion.Length];
+        int length = WriteWithPrevious(entry, change, key, previousVersion);
+        store.Writer.Put(transaction, MvccTreeId.Revisions, changeKey, entry[..length], isOverflow);
     }
 
     /// <summary>Writes the carrying form, and returns its length.</summary>
-    public static int WriteCarrying(Span<byte> destination, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
-        ReadOnlySpan<byte> replaced)
+    public static int WriteWithPrevious(Span<byte> destination, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> previousVersion)
     {
-        int length = WriteCarryingHead(destination, change, key.Length);
+        int length = WriteEmbeddingHeader(destination, change, key.Length);
         key.CopyTo(destination[length..]);
         length += key.Length;
-        replaced.CopyTo(destination[length..]);
-        return length + replaced.Length;
+        previousVersion.CopyTo(destination[length..]);
+        return length + previousVersion.Length;
     }
 
     /// <summary>Writes the carrying form's header, and returns its length. The key and the replaced version follow it.</summary>
-    public static int WriteCarryingHead(Span<byte> destination, (ChangeKind Kind, bool IsMilestone) change, int keyLength)
+    public static int WriteEmbeddingHeader(Span<byte> destination, (ChangeKind Kind, bool IsMilestone) change, int keyLength)
     {
-        destination[0] = (byte)((byte)change.Kind | CarryingFlag | (change.IsMilestone ? MilestoneFlag : 0));
+        destination[0] = (byte)((byte)change.Kind | EmbeddingFormatFlag | (change.IsMilestone ? ChainAnchorFlag : 0));
         int length = 1;
         if (keyLength > 0x7F)
             destination[length++] = (byte)(keyLength | 0x80);

@@ -7,11 +7,11 @@ internal static class StoreFormat
     public const int Plain = 2;
 
     /// <summary>A replaced version is stored with the change that replaced it.</summary>
-    public const int Carrying = 3;
+    public const int EmbeddedPreviousVersions = 3;
 
-    /// <summary>A key's newest version may be buffered outside its leaf; see <see cref="BufferedVersions"/>.</summary>
+    /// <summary>A key's newest version may be buffered outside its leaf; see <see cref="BufferedVersionWriter"/>.</summary>
     public const int Buffered = 4;
 
     /// <summary>A value that does not fit its cell may be compressed, and may share pages with other values.</summary>
-    public const int Packed = Pages.MetaPage.PackingVersion;
+    public const int PackedValues = Pages.MetaPage.PackedValuesVersion;
 }

@@ -19,7 +19,7 @@ internal readonly ref struct VersionRecord
 
     public long ModRevision { get; init; }
 
-    public int Order { get; init; }
+    public int SubRevision { get; init; }
 
     public long CreateRevision { get; init; }
 
@@ -27,32 +27,32 @@ internal readonly ref struct VersionRecord
 
     public long Lease { get; init; }
 
-    /// <summary>The value's bytes, or its <see cref="ValueReference"/> if <see cref="IsRun"/> is set.</summary>
+    /// <summary>The value's bytes, or its <see cref="ValueReference"/> if <see cref="IsOverflow"/> is set.</summary>
     public ReadOnlySpan<byte> Value { get; init; }
 
-    public bool IsRun { get; init; }
+    public bool IsOverflow { get; init; }
 
     public bool IsDeletion => Version == 0;
 
     /// <summary>The version's position (revision and order), which identifies and orders the versions of a key.</summary>
-    public (long Revision, int Order) Position => (ModRevision, Order);
+    public (long Revision, int Order) Position => (ModRevision, SubRevision);
 
-    public static VersionRecord Parse(ReadOnlySpan<byte> bytes, bool isRun)
+    public static VersionRecord Parse(ReadOnlySpan<byte> bytes, bool isOverflow)
     {
         long mod = ReadVarint(ref bytes);
-        int order = (int)ReadVarint(ref bytes);
+        int subRevision = (int)ReadVarint(ref bytes);
         long create = mod - ReadVarint(ref bytes);
         long version = ReadVarint(ref bytes);
         ulong lease = (ulong)ReadVarint(ref bytes);
         return new VersionRecord
         {
             ModRevision = mod,
-            Order = order,
+            SubRevision = subRevision,
             CreateRevision = version == 0 ? 0 : create,
             Version = version,
             Lease = (long)(lease >> 1) ^ -(long)(lease & 1),
             Value = bytes,
-            IsRun = isRun,
+            IsOverflow = isOverflow,
         };
     }
 
@@ -77,15 +77,15 @@ internal readonly ref struct VersionRecord
     public static long LeaseOf(ReadOnlySpan<byte> bytes)
     {
         // The lease is the last varint, and only the value 0 ends with a zero byte.
-        return bytes[bytes.Length - ValueOf(bytes).Length - 1] == 0 ? 0 : Parse(bytes, isRun: false).Lease;
+        return bytes[bytes.Length - ValueOf(bytes).Length - 1] == 0 ? 0 : Parse(bytes, isOverflow: false).Lease;
     }
 
     /// <summary>Writes a deletion and returns the length.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static int WriteDeletion(Span<byte> destination, long revision, int order)
+    public static int WriteDeletion(Span<byte> destination, long revision, int subRevision)
     {
         int at = Varints.Write(destination, (ulong)revision);
-        at += Varints.Write(destination[at..], (ulong)order);
+        at += Varints.Write(destination[at..], (ulong)subRevision);
         destination[at] = destination[at + 1] = destination[at + 2] = 0;
         return at + 3;
     }
@@ -94,7 +94,7 @@ internal readonly ref struct VersionRecord
     public int WriteHeader(Span<byte> destination)
     {
         int at = Varints.Write(destination, (ulong)ModRevision);
-        at += Varints.Write(destination[at..], (ulong)Order);
+        at += Varints.Write(destination[at..], (ulong)SubRevision);
         at += Varints.Write(destination[at..], IsDeletion ? 0 : (ulong)(ModRevision - CreateRevision));
         at += Varints.Write(destination[at..], (ulong)Version);
         return at + Varints.Write(destination[at..], (ulong)((Lease << 1) ^ (Lease >> 63)));
@@ -108,10 +108,13 @@ internal readonly ref struct VersionRecord
         return length + Value.Length;
     }
 
-    /// <summary>Copies the value. If the record is in a page, its <see cref="Value"/> is invalid afterwards; see <see cref="TreeValue"/>.</summary>
-    public void CopyValue(PageReader reader, TreeRoot[] trees, Span<byte> destination) => TreeValue.Copy(reader, trees, Value, IsRun, destination);
+    /// <summary>
+    /// Copies the value. If the record is in a page, its <see cref="Value"/> is invalid afterwards; see <see cref="TreeValueReader"/>.
+    /// </summary>
+    public void CopyValue(PageReader reader, TreeRoot[] trees, Span<byte> destination) =>
+        TreeValueReader.Copy(reader, trees, Value, IsOverflow, destination);
 
-    public long ValueLength => TreeValue.Length(Value, IsRun);
+    public long ValueLength => TreeValueReader.Length(Value, IsOverflow);
 
     private static long ReadVarint(ref ReadOnlySpan<byte> bytes)
     {

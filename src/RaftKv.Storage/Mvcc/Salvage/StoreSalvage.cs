@@ -35,14 +35,15 @@ public static class StoreSalvage
         if (target.Exists(MvccStore.FileName))
             throw new ArgumentException($"{target.Path} holds a store already.", nameof(target));
         var initialLosses = new List<StoreSalvageLoss>();
-        using ExpandedStore expanded = ExpandedStore.Open(damaged, (damage, tree) => initialLosses.Add(LostBlocks(damage, tree)));
+        using UncompressedStoreDirectory expanded = UncompressedStoreDirectory.Open(
+            damaged, (damage, tree) => initialLosses.Add(CreateBlockLoss(damage, tree)));
         using IStorageFile file = expanded.Files.Open(MvccStore.FileName);
         bool hasAllVersions = initialLosses.TrueForAll(loss => loss.Part == StoreSalvagePart.Blobs);
         MetaPage meta = ChooseCheckpoint(file, initialLosses);
         var counter = new EntryCounter(meta, progress);
         StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, initialLosses, target, counter, keepsHistory: true) : null)
             ?? Copy(file, meta, initialLosses, target, counter, keepsHistory: false)!;
-        TemporaryFile.Commit(target, TemporaryName, MvccStore.FileName, replaces: false);
+        TemporaryFile.Commit(target, TemporaryName, MvccStore.FileName, overwrite: false);
         return report;
     }
 
@@ -54,48 +55,48 @@ public static class StoreSalvage
         if (target.Exists(TemporaryName))
             target.Delete(TemporaryName);
         List<StoreSalvageLoss> losses = [.. initialLosses];
-        var walk = new StoreSalvageWalk(new PageFile(file, meta.PageSizeBytes), losses, meta.Trees[MetaPage.FragmentTree].Root);
-        var marks = (long[])meta.Marks.Clone();
-        long revision = marks[MvccMetaField.Revision] + 1;
-        bool keepsChanges = keepsHistory && MetaPage.VersionOf(marks) >= StoreFormat.Carrying;
-        using var copy = new StoreSalvageCopy(target, TemporaryName, meta, rebuildsRevisions: !keepsChanges);
-        var buffered = new BufferedVersionSalvage(walk, meta);
-        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTree.Keys], (key, value, run) =>
+        var walk = new SalvageTreeWalker(new PageFile(file, meta.PageSizeBytes), losses, meta.Trees[MetaPage.FragmentTree].Root);
+        var metaFields = (long[])meta.MetaFields.Clone();
+        long revision = metaFields[MvccMetaField.Revision] + 1;
+        bool keepsChanges = keepsHistory && MetaPage.VersionOf(metaFields) >= StoreFormat.EmbeddedPreviousVersions;
+        using var copy = new SalvagedStoreWriter(target, TemporaryName, meta, rebuildsRevisions: !keepsChanges);
+        var buffered = new BufferedVersionSalvager(walk, meta);
+        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.Keys], (key, value, overflowValue) =>
         {
             counter.Add();
             if (buffered.TryTakeNewest(key, ref value))
-                copy.PutKey(key, value, run);
+                copy.PutKey(key, value, overflowValue);
         });
         if (losses.Count > initialLosses.Count)
-            BufferedVersionSalvage.Rescue(walk.File, meta, losses, copy);
-        walk.Walk(StoreSalvagePart.History, meta.Trees[MvccTree.History], (key, value, run) =>
+            BufferedVersionSalvager.RecoverLostKeys(walk.File, meta, losses, copy);
+        walk.Walk(StoreSalvagePart.History, meta.Trees[MvccTreeId.History], (key, value, overflowValue) =>
         {
             counter.Add();
-            if (keepsHistory || IsDeletionAt(revision, value, run))
-                copy.PutHistory(key, value, run);
+            if (keepsHistory || IsDeletionAt(revision, value, overflowValue))
+                copy.PutHistory(key, value, overflowValue);
         });
-        if (MetaPage.VersionOf(marks) >= StoreFormat.Carrying)
+        if (MetaPage.VersionOf(metaFields) >= StoreFormat.EmbeddedPreviousVersions)
         {
-            walk.Walk(StoreSalvagePart.Changes, meta.Trees[MvccTree.Revisions], (position, value, run) =>
+            walk.Walk(StoreSalvagePart.Changes, meta.Trees[MvccTreeId.Revisions], (position, value, overflowValue) =>
             {
                 counter.Add();
                 if (keepsHistory)
-                    copy.PutChange(position, value, run);
+                    copy.PutChange(position, value, overflowValue);
             });
         }
         if (keepsHistory && losses.Count > initialLosses.Count)
             return null;
-        walk.Walk(StoreSalvagePart.Blobs, meta.Trees[MvccTree.Blobs], copy.PutBlob);
+        walk.Walk(StoreSalvagePart.Blobs, meta.Trees[MvccTreeId.Blobs], copy.PutBlob);
         if (!keepsHistory)
         {
-            marks[MvccMetaField.CompactedRevision] = marks[MvccMetaField.SweptRevision] = revision;
-            marks[MvccMetaField.CarriedVersions] = 0;
+            metaFields[MvccMetaField.CompactedRevision] = metaFields[MvccMetaField.SweptRevision] = revision;
+            metaFields[MvccMetaField.EmbeddedVersionCount] = 0;
         }
-        long keys = copy.Keys;
-        CheckReport check = copy.Complete(marks);
+        long keys = copy.KeyCount;
+        CheckReport check = copy.Complete(metaFields);
         if (!check.IsClean)
             throw new StorageCorruptException(TemporaryName, 0, $"the new file is damaged: {check.Defects[0]}");
-        var position = new StorePosition(marks[MvccMetaField.AppliedTerm], marks[MvccMetaField.AppliedIndex]);
+        var position = new StorePosition(metaFields[MvccMetaField.AppliedTerm], metaFields[MvccMetaField.AppliedIndex]);
         return new StoreSalvageReport(position, revision, keys, keepsHistory, losses);
     }
 
@@ -103,8 +104,8 @@ public static class StoreSalvage
     {
         private const int EntriesPerReport = 10_000;
 
-        private readonly long _entries = meta.Trees[MvccTree.Keys].Count + meta.Trees[MvccTree.History].Count
-            + (MetaPage.VersionOf(meta.Marks) >= StoreFormat.Carrying ? meta.Trees[MvccTree.Revisions].Count : 0);
+        private readonly long _entries = meta.Trees[MvccTreeId.Keys].Count + meta.Trees[MvccTreeId.History].Count
+            + (MetaPage.VersionOf(meta.MetaFields) >= StoreFormat.EmbeddedPreviousVersions ? meta.Trees[MvccTreeId.Revisions].Count : 0);
 
         private long _done;
 
@@ -118,11 +119,11 @@ public static class StoreSalvage
     }
 
     // Whether a history entry is a deletion at a revision. Those are kept, as after any compaction, for watches from the compacted revision.
-    private static bool IsDeletionAt(long revision, ReadOnlySpan<byte> value, byte[]? run)
+    private static bool IsDeletionAt(long revision, ReadOnlySpan<byte> value, byte[]? overflowValue)
     {
         if (value.IsEmpty)
             return false;
-        VersionRecord record = VersionRecord.Parse(value, run is not null);
+        VersionRecord record = VersionRecord.Parse(value, overflowValue is not null);
         return record.IsDeletion && record.ModRevision == revision;
     }
 
@@ -131,18 +132,18 @@ public static class StoreSalvage
         List<MetaPage> metas = ReadMetas(file, initialLosses);
         if (metas.Count == 0)
             throw new StorageCorruptException(file.Name, 0, "both meta pages are invalid");
-        var newer = new List<StoreSalvageLoss>();
+        var newerCheckpointLosses = new List<StoreSalvageLoss>();
         foreach (MetaPage meta in metas.OrderByDescending(meta => meta.Sequence))
         {
             var pages = new PageFile(file, meta.PageSizeBytes);
-            var walk = new StoreSalvageWalk(pages, []);
-            PagePointer root = meta.Trees[MvccTree.Keys].Root;
+            var walk = new SalvageTreeWalker(pages, []);
+            PagePointer root = meta.Trees[MvccTreeId.Keys].Root;
             if (walk.CanRead(root, out string reason) && walk.CanRead(root = meta.Trees[MetaPage.FragmentTree].Root, out reason))
             {
-                initialLosses.AddRange(newer);
+                initialLosses.AddRange(newerCheckpointLosses);
                 return meta;
             }
-            newer.Add(CheckpointLoss(file, pages.OffsetOf(root.Page), root.Page, reason));
+            newerCheckpointLosses.Add(CheckpointLoss(file, pages.OffsetOf(root.Page), root.Page, reason));
         }
         return metas.MaxBy(meta => meta.Sequence)!;
     }
@@ -182,13 +183,13 @@ public static class StoreSalvage
     }
 
     // A dump's blocks do not say what they held. The loss begins in or after the tree of the last entry before them.
-    private static StoreSalvageLoss LostBlocks(StorageCorruptException damage, int tree)
+    private static StoreSalvageLoss CreateBlockLoss(StorageCorruptException damage, int tree)
     {
         StoreSalvagePart part = tree switch
         {
-            MvccTree.Keys => StoreSalvagePart.Keys,
-            MvccTree.History => StoreSalvagePart.History,
-            MvccTree.Revisions => StoreSalvagePart.Changes,
+            MvccTreeId.Keys => StoreSalvagePart.Keys,
+            MvccTreeId.History => StoreSalvagePart.History,
+            MvccTreeId.Revisions => StoreSalvagePart.Changes,
             _ => StoreSalvagePart.Blobs,
         };
         return new StoreSalvageLoss(part, damage.File, damage.Offset, 0, default, default, 0, damage.Message);

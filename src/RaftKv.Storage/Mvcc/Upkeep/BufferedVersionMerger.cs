@@ -14,30 +14,30 @@ namespace RaftKv.Storage.Mvcc;
 /// <para>Keys move from the BufferedKeys tree to the OlderBufferedKeys tree in the same way. BufferedKeys stays small, so checkpoints write little of
 /// it, and each page of OlderBufferedKeys receives many keys at once.</para>
 /// </remarks>
-internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions buffered)
+internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWriter buffered)
 {
     // The average number of waiting versions per leaf. A leaf has twice as many when the round reaches it.
-    private const int BufferedPerLeaf = 3;
+    private const int BufferedVersionsPerLeaf = 3;
 
     // At most one in this many keys has a waiting version, because reading such a key costs an extra page.
-    private const int BufferedShareMax = 4;
+    private const int KeysPerBufferedVersionMin = 4;
 
     private readonly List<MovedEntry> _moved = [];
     private byte[] _bytes = [];
     private int _length;
-    private readonly Queue<Round> _generationStarts = [];   // the round's state at each change of generation
-    private Round _round = new(0, [], -1, -1);
-    private Round _next;                    // the round's state after the current slice commits
-    private byte[] _position = [];          // where MoveNames continues
+    private readonly Queue<MergeRound> _generationStarts = [];   // the round's state at each change of generation
+    private MergeRound _round = new(0, [], -1, -1);
+    private MergeRound _pendingRound;                    // the round's state after the current slice commits
+    private byte[] _moveResumeKey = [];          // where MoveNames continues
 
     // The location of a key in the buffer. The value to put follows the key.
     private readonly record struct MovedEntry(int Start, int KeyLength, int Length);
 
     // A round's number and position, the current generation, and the generation before which no version is waiting (-1 for none).
-    private readonly record struct Round(long Number, byte[] Position, long Generation, long UnusedBefore)
+    private readonly record struct MergeRound(long Number, byte[] Position, long Generation, long DropGenerationsBefore)
     {
         // Whether a full round has passed since the given state.
-        public bool IsFullRoundAfter(in Round other) => Number > other.Number + 1
+        public bool IsFullRoundAfter(in MergeRound other) => Number > other.Number + 1
             || (Number == other.Number + 1 && Position.AsSpan().SequenceCompareTo(other.Position) >= 0);
     }
 
@@ -46,14 +46,14 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions bu
 
     private bool MustMerge(TreeRoot[] trees)
     {
-        long count = BufferedVersion.Count(trees);
+        long count = BufferedVersionLookup.Count(trees);
         if (count == 0)
-            return trees[MvccTree.BufferedVersions].Count > 0;
-        long keys = trees[MvccTree.Keys].Count;
-        long countMax = buffered.FitsMemory(keys)
+            return trees[MvccTreeId.BufferedVersions].Count > 0;
+        long keys = trees[MvccTreeId.Keys].Count;
+        long countMax = buffered.LeavesFitInMemory(keys)
             ? 0
-            : Math.Min(keys / BufferedShareMax, Math.Max(1, buffered.EstimateLeaves(keys)) * BufferedPerLeaf);
-        return count > countMax || _round.UnusedBefore >= 0;
+            : Math.Min(keys / KeysPerBufferedVersionMin, Math.Max(1, buffered.EstimateLeaves(keys)) * BufferedVersionsPerLeaf);
+        return count > countMax || _round.DropGenerationsBefore >= 0;
     }
 
     /// <summary>Runs one slice of at most the given number of versions.</summary>
@@ -63,31 +63,31 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions bu
         bool mustMerge = MustMerge(versions.Trees);
         if (HasTooManyRecentKeys(versions.Trees))
             MoveRecentKeys(transaction, versions, versionsMax);
-        ref long generation = ref versions.Marks[MvccMetaField.Generation];
+        ref long generation = ref versions.MetaFields[MvccMetaField.BufferGeneration];
         if (!mustMerge)
-            _next = _round;
-        else if (_round.UnusedBefore >= 0)
-            _next = DropGeneration(transaction, versions) ? _round : _round with { UnusedBefore = -1 };
-        else if (BufferedVersion.Count(versions.Trees) == 0)
-            _next = _round with { UnusedBefore = ++generation };
+            _pendingRound = _round;
+        else if (_round.DropGenerationsBefore >= 0)
+            _pendingRound = DropGeneration(transaction, versions) ? _round : _round with { DropGenerationsBefore = -1 };
+        else if (BufferedVersionLookup.Count(versions.Trees) == 0)
+            _pendingRound = _round with { DropGenerationsBefore = ++generation };
         else
-            _next = Merge(transaction, versions, versionsMax);
-        _next = _next with { Generation = generation };
+            _pendingRound = Merge(transaction, versions, versionsMax);
+        _pendingRound = _pendingRound with { Generation = generation };
     }
 
     /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
     public void Advance()
     {
-        if (_next.Generation != _round.Generation)
-            _generationStarts.Enqueue(_next);
-        _round = _next;
-        while (_generationStarts.TryPeek(out Round start) && _round.IsFullRoundAfter(start))
-            _round = _round with { UnusedBefore = Math.Max(_round.UnusedBefore, _generationStarts.Dequeue().Generation) };
+        if (_pendingRound.Generation != _round.Generation)
+            _generationStarts.Enqueue(_pendingRound);
+        _round = _pendingRound;
+        while (_generationStarts.TryPeek(out MergeRound start) && _round.IsFullRoundAfter(start))
+            _round = _round with { DropGenerationsBefore = Math.Max(_round.DropGenerationsBefore, _generationStarts.Dequeue().Generation) };
     }
 
-    private bool HasTooManyRecentKeys(TreeRoot[] trees) => trees[MvccTree.BufferedKeys].Count > buffered.RecentKeysMax;
+    private bool HasTooManyRecentKeys(TreeRoot[] trees) => trees[MvccTreeId.BufferedKeys].Count > buffered.RecentKeysMax;
 
-    private Round Merge(TreeTransaction transaction, VersionReader versions, int versionsMax)
+    private MergeRound Merge(TreeTransaction transaction, VersionReader versions, int versionsMax)
     {
         var keys = new BufferedKeyCursor(versions);
         for (Begin(keys, versions, _round.Position); keys.IsValid && _moved.Count < versionsMax; keys.MoveNext())
@@ -97,7 +97,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions bu
         }
         if (_moved.Count == 0)
             return _round with { Number = _round.Number + 1, Position = [] };
-        Put(transaction, MvccTree.Keys);
+        Put(transaction, MvccTreeId.Keys);
         buffered.SampleLeaf(store.Writer.Path.Page(store.Writer.Path.Depth).Count);
         byte[] end = EndKey();
         buffered.RemoveKeys(transaction, Key(_moved[0]), end);
@@ -108,17 +108,17 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions bu
     private void MoveRecentKeys(TreeTransaction transaction, VersionReader versions, int keysMax)
     {
         var keys = new BufferedKeyCursor(versions, recentOnly: true);
-        for (Begin(keys, versions, _position); keys.IsValid && _moved.Count < keysMax; keys.MoveNext())
+        for (Begin(keys, versions, _moveResumeKey); keys.IsValid && _moved.Count < keysMax; keys.MoveNext())
         {
             versions.Reader.Pin();
             Add(keys.Key, keys.Generation);
         }
-        _position = [];
+        _moveResumeKey = [];
         if (_moved.Count == 0)
             return;
-        Put(transaction, MvccTree.OlderBufferedKeys);
-        _position = EndKey();
-        buffered.RemoveKeys(transaction, MvccTree.BufferedKeys, Key(_moved[0]), _position);
+        Put(transaction, MvccTreeId.OlderBufferedKeys);
+        _moveResumeKey = EndKey();
+        buffered.RemoveKeys(transaction, MvccTreeId.BufferedKeys, Key(_moved[0]), _moveResumeKey);
         transaction.EndChange();
     }
 
@@ -148,7 +148,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions bu
         foreach (MovedEntry moved in _moved)
         {
             transaction.Reader.Pin();
-            store.Writer.Put(transaction, tree, Key(moved), _bytes.AsSpan(moved.Start + moved.KeyLength, moved.Length), isRun: false);
+            store.Writer.Put(transaction, tree, Key(moved), _bytes.AsSpan(moved.Start + moved.KeyLength, moved.Length), isOverflow: false);
         }
     }
 
@@ -161,14 +161,14 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions bu
     private bool DropGeneration(TreeTransaction transaction, VersionReader versions)
     {
         versions.Reader.Pin();
-        var first = new TreeCursor(versions.Reader, versions.Trees[MvccTree.BufferedVersions].Root);
-        uint generation = first.SeekFirst() ? BinaryPrimitives.ReadUInt32BigEndian(first.CopyKey()) : uint.MaxValue;
-        if (generation >= _round.UnusedBefore)
+        var cursor = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.BufferedVersions].Root);
+        uint generation = cursor.SeekFirst() ? BinaryPrimitives.ReadUInt32BigEndian(cursor.CopyKey()) : uint.MaxValue;
+        if (generation >= _round.DropGenerationsBefore)
             return false;
-        Span<byte> end = stackalloc byte[BufferedVersion.GenerationBytes];
+        Span<byte> end = stackalloc byte[BufferedVersionLookup.GenerationBytes];
         BinaryPrimitives.WriteUInt32BigEndian(end, generation + 1);
         transaction.BeginChange(usesReserve: true);
-        store.Writer.DeleteRange(transaction, MvccTree.BufferedVersions, default, end, isOpen: false);
+        store.Writer.DeleteRange(transaction, MvccTreeId.BufferedVersions, default, end, isUnbounded: false);
         transaction.EndChange();
         return true;
     }

@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Mvcc;
 /// older versions that they carry.
 /// </summary>
 /// <remarks>
-/// A change's history entries are removed with it: format 2 entries, versions that were too large to carry, tombstones and milestones. A slice is
+/// A change's history entries are removed with it: format 2 entries, versions that were too large to carry, tombstones and chain anchors. A slice is
 /// safe to repeat after a crash, because removed entries are not found again.
 /// </remarks>
 internal sealed class ChangeCompactor(VersionWriter writer)
@@ -18,110 +18,113 @@ internal sealed class ChangeCompactor(VersionWriter writer)
     private const long RevisionsBehindMax = 100_000;
 
     /// <summary>A slice ends early when its keys reach this total size.</summary>
-    public const int KeyBytesMax = 1 << 20;
+    public const int KeyBytesPerStepMax = 1 << 20;
 
-    private readonly List<RemovedChange> _withHistory = [];
+    private readonly List<RemovedChange> _removedWithHistory = [];
     private byte[] _keys = [];
     private byte[] _key = [];
     private int _keysLength;
 
     // A removed change that has entries in the history tree.
-    private readonly record struct RemovedChange(int KeyAt, int KeyLength, long Revision, int Order, ChangeKind Kind, bool IsMilestone);
+    private readonly record struct RemovedChange(int KeyOffset, int KeyLength, long Revision, int SubRevision, ChangeKind Kind, bool IsChainAnchor);
 
     /// <summary>Runs one slice of about the given number of changes.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
-        long[] marks = versions.Marks;
-        long compacted = marks[MvccMetaField.CompactedRevision];
+        long[] metaFields = versions.MetaFields;
+        long compactedRevision = metaFields[MvccMetaField.CompactedRevision];
         int remaining = changesMax - RemoveOldChanges(transaction, versions, changesMax);
-        if (remaining > 0 && _keysLength < KeyBytesMax && StripOldVersions(transaction, versions, remaining))
-            marks[MvccMetaField.SweptRevision] = marks[MvccMetaField.SweepTarget] = compacted;
+        if (remaining > 0 && _keysLength < KeyBytesPerStepMax && StripOldVersions(transaction, versions, remaining))
+            metaFields[MvccMetaField.SweptRevision] = metaFields[MvccMetaField.SweepTarget] = compactedRevision;
     }
 
     // Removes changes before the compacted revision, oldest first. Returns how many it removed.
     private int RemoveOldChanges(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
-        long compacted = versions.CompactedRevision;
-        long swept = versions.Marks[MvccMetaField.SweptRevision];
-        _withHistory.Clear();
+        long compactedRevision = versions.CompactedRevision;
+        long sweptRevision = versions.MetaFields[MvccMetaField.SweptRevision];
+        _removedWithHistory.Clear();
         _keysLength = 0;
         versions.Reader.Pin();
-        var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
-        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         int count = 0;
-        int carried = 0;
+        int embeddedCount = 0;
         bool found = revisions.SeekFirst();
         if (found)
         {
             revisions.CopyKey(position);
-            if (compacted - HistoryKey.ReadSuffix(position).Revision > RevisionsBehindMax)
+            if (compactedRevision - HistoryKeyCodec.ReadSuffix(position).Revision > RevisionsBehindMax)
                 changesMax = (int)Math.Min(2L * changesMax, int.MaxValue);
         }
         for (; found; found = revisions.MoveNext())
         {
             versions.Reader.Pin();
             revisions.CopyKey(position);
-            (long revision, int order) = HistoryKey.ReadSuffix(position);
-            if (revision >= compacted || count == changesMax || _keysLength >= KeyBytesMax)
+            (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
+            if (revision >= compactedRevision || count == changesMax || _keysLength >= KeyBytesPerStepMax)
                 break;
             RevisionEntry entry = RevisionEntry.Of(revisions);
-            carried += entry.HasReplaced ? 1 : 0;
+            embeddedCount += entry.HasPreviousVersion ? 1 : 0;
             // Format 2 keeps the change that created a live version, even after an earlier sweep removed the version that it replaced.
-            bool hasHistory = entry.IsCarrying ? entry.Kind == ChangeKind.Delete || entry.IsMilestone : revision >= swept;
+            bool hasHistory = entry.UsesEmbeddingFormat ? entry.Kind == ChangeKind.Delete || entry.IsChainAnchor : revision >= sweptRevision;
             if (hasHistory)
-                AddRemoved(entry.CopyKey(versions.Reader, versions.Trees, ref _key), revision, order, entry);
+                AddRemoved(entry.CopyKey(versions.Reader, versions.Trees, ref _key), revision, subRevision, entry);
             count++;
         }
         if (count == 0)
             return 0;
-        foreach (RemovedChange removed in _withHistory)
+        foreach (RemovedChange removed in _removedWithHistory)
         {
-            writer.RemoveOlder(
-                transaction, _keys.AsSpan(removed.KeyAt, removed.KeyLength), (removed.Revision, removed.Order), removed.Kind, removed.IsMilestone);
+            writer.RemoveOlderHistory(
+                transaction, _keys.AsSpan(removed.KeyOffset, removed.KeyLength), (removed.Revision, removed.SubRevision), removed.Kind,
+                removed.IsChainAnchor);
         }
-        writer.RemoveChanges(transaction, position, isOpen: !found);
-        versions.Marks[MvccMetaField.CarriedVersions] -= carried;
+        writer.RemoveChanges(transaction, position, isUnbounded: !found);
+        versions.MetaFields[MvccMetaField.EmbeddedVersionCount] -= embeddedCount;
         return count;
     }
 
     // Strips the older versions from the changes at the compacted revision. Returns true when all of them are done.
     private bool StripOldVersions(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
-        long[] marks = versions.Marks;
-        long compacted = versions.CompactedRevision;
-        if (marks[MvccMetaField.SweepCursor] != compacted)
-            (marks[MvccMetaField.SweepCursor], marks[MvccMetaField.SweepCursorOrder]) = (compacted, 0);
-        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
+        long[] metaFields = versions.MetaFields;
+        long compactedRevision = versions.CompactedRevision;
+        if (metaFields[MvccMetaField.SweepCursor] != compactedRevision)
+            (metaFields[MvccMetaField.SweepCursor], metaFields[MvccMetaField.SweepCursorSubRevision]) = (compactedRevision, 0);
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
         for (int count = 0; count < changesMax; count++)
         {
-            HistoryKey.WriteSuffix(position, compacted, (int)marks[MvccMetaField.SweepCursorOrder]);
+            HistoryKeyCodec.WriteSuffix(position, compactedRevision, (int)metaFields[MvccMetaField.SweepCursorSubRevision]);
             versions.Reader.Pin();
-            if (!TreeReader.TryGet(versions.Reader, versions.Trees[MvccTree.Revisions].Root, position, out ReadOnlySpan<byte> value, out bool isRun))
+            if (!TreeReader.TryGet(
+                versions.Reader, versions.Trees[MvccTreeId.Revisions].Root, position, out ReadOnlySpan<byte> value, out bool isOverflow))
                 return true;
-            RevisionEntry entry = RevisionEntry.Parse(value, isRun);
-            bool strips = entry.HasReplaced && entry.Replaced.ModRevision < compacted;
-            (ChangeKind kind, bool isCarrying, bool isMilestone) = (entry.Kind, entry.IsCarrying, entry.IsMilestone);
+            RevisionEntry entry = RevisionEntry.Parse(value, isOverflow);
+            bool shouldStrip = entry.HasPreviousVersion && entry.PreviousVersion.ModRevision < compactedRevision;
+            (ChangeKind kind, bool usesEmbeddingFormat, bool isChainAnchor) = (entry.Kind, entry.UsesEmbeddingFormat, entry.IsChainAnchor);
             ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
-            if (strips)
+            if (shouldStrip)
             {
-                writer.StripChange(transaction, (kind, isMilestone), key, (compacted, (int)marks[MvccMetaField.SweepCursorOrder]));
-                marks[MvccMetaField.CarriedVersions]--;
+                writer.StripPreviousVersion(
+                    transaction, (kind, isChainAnchor), key, (compactedRevision, (int)metaFields[MvccMetaField.SweepCursorSubRevision]));
+                metaFields[MvccMetaField.EmbeddedVersionCount]--;
             }
-            else if (!isCarrying)
+            else if (!usesEmbeddingFormat)
             {
-                writer.RemoveOlder(transaction, key, (compacted, 0), ChangeKind.Put, isMilestone: false);
+                writer.RemoveOlderHistory(transaction, key, (compactedRevision, 0), ChangeKind.Put, isChainAnchor: false);
             }
-            marks[MvccMetaField.SweepCursorOrder]++;
+            metaFields[MvccMetaField.SweepCursorSubRevision]++;
         }
         return false;
     }
 
-    private void AddRemoved(ReadOnlySpan<byte> key, long revision, int order, in RevisionEntry entry)
+    private void AddRemoved(ReadOnlySpan<byte> key, long revision, int subRevision, in RevisionEntry entry)
     {
         if (_keysLength + key.Length > _keys.Length)
             Array.Resize(ref _keys, Math.Max(_keysLength + key.Length, 2 * _keys.Length));
         key.CopyTo(_keys.AsSpan(_keysLength));
-        _withHistory.Add(new RemovedChange(_keysLength, key.Length, revision, order, entry.Kind, entry.IsMilestone));
+        _removedWithHistory.Add(new RemovedChange(_keysLength, key.Length, revision, subRevision, entry.Kind, entry.IsChainAnchor));
         _keysLength += key.Length;
     }
 }

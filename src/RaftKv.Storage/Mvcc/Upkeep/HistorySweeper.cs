@@ -32,7 +32,7 @@ internal sealed class HistorySweeper(VersionWriter writer)
         CollectRemovals(versions, changesMax);
         foreach (KeyRemoval removal in _removals)
         {
-            writer.RemoveVersions(transaction, _keys.AsSpan(removal.KeyAt, removal.KeyLength),
+            writer.RemoveVersions(transaction, _keys.AsSpan(removal.KeyOffset, removal.KeyLength),
                 CollectionsMarshal.AsSpan(_positions).Slice(removal.First, removal.Count));
         }
     }
@@ -40,51 +40,52 @@ internal sealed class HistorySweeper(VersionWriter writer)
     // Continues backward through the changes and collects versions to remove, until the slice is full.
     private void CollectRemovals(VersionReader versions, int changesMax)
     {
-        long[] marks = versions.Marks;
-        if (marks[MvccMetaField.SweepTarget] <= marks[MvccMetaField.SweptRevision])
-            Begin(marks);
+        long[] metaFields = versions.MetaFields;
+        if (metaFields[MvccMetaField.SweepTarget] <= metaFields[MvccMetaField.SweptRevision])
+            Begin(metaFields);
         versions.Reader.Pin();
-        var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
-        var history = new TreeCursor(versions.Reader, versions.Trees[MvccTree.History].Root);
-        Span<byte> position = stackalloc byte[HistoryKey.SuffixBytes];
-        (long before, int last) = PreviousPosition(marks[MvccMetaField.SweepCursor], (int)marks[MvccMetaField.SweepCursorOrder]);
-        HistoryKey.WriteSuffix(position, before, last);
+        var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
+        var history = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.History].Root);
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        (long startRevision, int startSubRevision) = PreviousPosition(
+            metaFields[MvccMetaField.SweepCursor], (int)metaFields[MvccMetaField.SweepCursorSubRevision]);
+        HistoryKeyCodec.WriteSuffix(position, startRevision, startSubRevision);
         _budget = changesMax;
         for (bool hasEntry = revisions.SeekAtMost(position); hasEntry; hasEntry = revisions.MovePrevious())
         {
-            if (_keysLength >= ChangeCompactor.KeyBytesMax)
+            if (_keysLength >= ChangeCompactor.KeyBytesPerStepMax)
                 return;
             versions.Reader.Pin();
             revisions.CopyKey(position);
-            (long revision, int order) = HistoryKey.ReadSuffix(position);
-            if (revision < marks[MvccMetaField.SweptRevision])
+            (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
+            if (revision < metaFields[MvccMetaField.SweptRevision])
                 break;
-            if (--_budget < 0 || (!_collected.Contains((revision, order)) && !TryCollect(revisions, history, versions, revision, order)))
+            if (--_budget < 0 || (!_collected.Contains((revision, subRevision)) && !TryCollect(revisions, history, versions, revision, subRevision)))
                 return;
-            marks[MvccMetaField.SweepCursor] = revision;
-            marks[MvccMetaField.SweepCursorOrder] = order;
+            metaFields[MvccMetaField.SweepCursor] = revision;
+            metaFields[MvccMetaField.SweepCursorSubRevision] = subRevision;
         }
-        marks[MvccMetaField.SweptRevision] = marks[MvccMetaField.SweepTarget];
+        metaFields[MvccMetaField.SweptRevision] = metaFields[MvccMetaField.SweepTarget];
     }
 
-    private static void Begin(long[] marks)
+    private static void Begin(long[] metaFields)
     {
-        marks[MvccMetaField.SweepTarget] = marks[MvccMetaField.CompactedRevision];
-        marks[MvccMetaField.SweepCursor] = marks[MvccMetaField.CompactedRevision] + 1;
-        marks[MvccMetaField.SweepCursorOrder] = 0;
+        metaFields[MvccMetaField.SweepTarget] = metaFields[MvccMetaField.CompactedRevision];
+        metaFields[MvccMetaField.SweepCursor] = metaFields[MvccMetaField.CompactedRevision] + 1;
+        metaFields[MvccMetaField.SweepCursorSubRevision] = 0;
     }
 
     // Collects the versions before a change, and its tombstone if that can be removed. Returns false if they do not all fit in the slice; one version
     // always fits. The tombstone is removed last, or the deleted version would reappear.
-    private bool TryCollect(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int order)
+    private bool TryCollect(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int subRevision)
     {
-        bool isAtTarget = revision == versions.Marks[MvccMetaField.SweepTarget];
+        bool isAtTarget = revision == versions.MetaFields[MvccMetaField.SweepTarget];
         bool removesTombstone = !isAtTarget && RevisionEntry.Of(revisions).Kind == ChangeKind.Delete;
         (int At, int Length) key = BufferKey(RevisionEntry.Of(revisions).CopyKey(versions.Reader, versions.Trees, ref _key));
         int first = _positions.Count;
-        bool isComplete = TryCollectOlder(history, key, PreviousPosition(revision, isAtTarget ? 0 : order));
-        if (isComplete && removesTombstone && _collected.Add((revision, order)))
-            _positions.Insert(first, (revision, order));
+        bool isComplete = TryCollectOlder(history, key, PreviousPosition(revision, isAtTarget ? 0 : subRevision));
+        if (isComplete && removesTombstone && _collected.Add((revision, subRevision)))
+            _positions.Insert(first, (revision, subRevision));
         if (_positions.Count > first)
             _removals.Add(new KeyRemoval(key.At, key.Length, first, _positions.Count - first));
         return isComplete;
@@ -93,15 +94,15 @@ internal sealed class HistorySweeper(VersionWriter writer)
     private bool TryCollectOlder(TreeCursor history, (int At, int Length) key, (long Revision, int Order) last)
     {
         ReadOnlySpan<byte> userKey = _keys.AsSpan(key.At, key.Length);
-        Span<byte> found = stackalloc byte[HistoryKey.Length(userKey.Length)];
+        Span<byte> keyBuffer = stackalloc byte[HistoryKeyCodec.Length(userKey.Length)];
         int first = _positions.Count;
         bool hasEntry = VersionReader.SeekHistory(history, userKey, last.Revision, last.Order, exact: false);
-        for (; hasEntry; hasEntry = history.MovePrevious() && IsEntryOfKey(history, userKey, found))
+        for (; hasEntry; hasEntry = history.MovePrevious() && IsEntryOfKey(history, userKey, keyBuffer))
         {
             if (_budget <= 0 && _positions.Count > first)
                 return false;
-            history.CopyKey(found);
-            (long Revision, int Order) position = HistoryKey.ReadSuffix(found[^HistoryKey.SuffixBytes..]);
+            history.CopyKey(keyBuffer);
+            (long Revision, int Order) position = HistoryKeyCodec.ReadSuffix(keyBuffer[^HistoryKeyCodec.SuffixBytes..]);
             if (!_collected.Add(position))
                 return true;    // all older versions are already collected too
             _positions.Add(position);
@@ -110,8 +111,8 @@ internal sealed class HistorySweeper(VersionWriter writer)
         return true;
     }
 
-    private static (long Revision, int Order) PreviousPosition(long revision, int order)
-        => order > 0 ? (revision, order - 1) : (revision - 1, int.MaxValue);
+    private static (long Revision, int Order) PreviousPosition(long revision, int subRevision)
+        => subRevision > 0 ? (revision, subRevision - 1) : (revision - 1, int.MaxValue);
 
     private (int At, int Length) BufferKey(ReadOnlySpan<byte> key)
     {
@@ -128,11 +129,11 @@ internal sealed class HistorySweeper(VersionWriter writer)
         if (history.KeyLength != buffer.Length)
             return false;
         history.CopyKey(buffer);
-        Span<byte> grouped = stackalloc byte[HistoryKey.GroupedLength(key.Length)];
-        HistoryKey.WriteGrouped(grouped, key);
+        Span<byte> grouped = stackalloc byte[HistoryKeyCodec.EncodedUserKeyLength(key.Length)];
+        HistoryKeyCodec.WriteUserKey(grouped, key);
         return buffer[..grouped.Length].SequenceEqual(grouped);
     }
 
     // Adjacent history entries of one key: the key's location in the buffer, and its range in the list of positions.
-    private readonly record struct KeyRemoval(int KeyAt, int KeyLength, int First, int Count);
+    private readonly record struct KeyRemoval(int KeyOffset, int KeyLength, int First, int Count);
 }

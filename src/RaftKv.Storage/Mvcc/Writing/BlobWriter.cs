@@ -13,13 +13,13 @@ internal sealed class BlobWriter(TreeStore store)
     {
         transaction.BeginChange(usesReserve: false);
         RemoveBlob(transaction, name);
-        bool isRun = value.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, name.Length);
-        int length = isRun ? RunReference.Bytes : value.Length;
-        if (isRun)
+        bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, name.Length);
+        int length = isOverflow ? OverflowReference.Bytes : value.Length;
+        if (isOverflow)
             store.Writer.WriteValue(transaction, value).Write(_record);
         else
             value.CopyTo(_record);
-        store.Writer.Put(transaction, MvccTree.Blobs, name, _record.AsSpan(0, length), isRun);
+        store.Writer.Put(transaction, MvccTreeId.Blobs, name, _record.AsSpan(0, length), isOverflow);
         transaction.WrittenBytes += name.Length + value.Length;
         transaction.EndChange();
     }
@@ -33,11 +33,11 @@ internal sealed class BlobWriter(TreeStore store)
 
     private void RemoveBlob(TreeTransaction transaction, ReadOnlySpan<byte> name)
     {
-        PagePointer root = transaction.Trees[MvccTree.Blobs].Root;
-        if (!TreeReader.TryGet(transaction.Reader, root, name, out ReadOnlySpan<byte> old, out bool wasRun))
+        PagePointer root = transaction.Trees[MvccTreeId.Blobs].Root;
+        if (!TreeReader.TryGet(transaction.Reader, root, name, out ReadOnlySpan<byte> old, out bool wasOverflow))
             return;
-        if (wasRun)
-            transaction.FreeValue(ValueReference.FromEnd(old));
-        store.Writer.Delete(transaction, MvccTree.Blobs, name);
+        if (wasOverflow)
+            transaction.FreeValue(ValueReference.ReadFromEnd(old));
+        store.Writer.Delete(transaction, MvccTreeId.Blobs, name);
     }
 }

@@ -6,11 +6,12 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="ValueLength">Bytes of the value.</param>
 /// <param name="Lease">The lease to attach the key to; 0 for none.</param>
 /// <param name="Revision">The revision it was given.</param>
-/// <param name="Order">Its order inside the revision.</param>
-/// <param name="Origin">The metadata to use if the key does not exist. See <see cref="VersionOrigin"/>.</param>
-/// <param name="IsMilestone">Whether the history tree has a milestone for this version. It is set when the put is applied.</param>
-internal readonly record struct PendingPut(int Start, int KeyLength, int ValueLength, long Lease, long Revision, int Order, VersionOrigin Origin,
-    bool IsMilestone = false)
+/// <param name="SubRevision">Its order inside the revision.</param>
+/// <param name="Origin">The metadata to use if the key does not exist. See <see cref="InitialKeyMetadata"/>.</param>
+/// <param name="IsChainAnchor">Whether the history tree has a chain anchor for this version. It is set when the put is applied.</param>
+internal readonly record struct PendingPut(
+    int Start, int KeyLength, int ValueLength, long Lease, long Revision, int SubRevision, InitialKeyMetadata Origin,
+    bool IsChainAnchor = false)
 {
     /// <summary>The approximate size of an instance in memory.</summary>
     public const int Bytes = 56;

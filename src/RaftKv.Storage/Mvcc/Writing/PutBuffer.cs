@@ -12,15 +12,15 @@ internal sealed class PutBuffer
     private const int BytesMax = 8 << 20;
     private const int RetainedBytesMax = 1 << 20;
 
-    private readonly Comparison<SortEntry> _order;
-    private readonly BatchMemory _memory = new();
+    private readonly Comparison<SortEntry> _comparison;
+    private readonly BatchBuffer _memory = new();
     private PendingPut[] _puts = new PendingPut[16];
     private SortEntry[] _sortEntries = [];
     private int _length;
     private int _prefixLength;       // the length of the prefix that all keys share
     private bool _isSorted;     // whether the puts arrived in key order
 
-    public PutBuffer() => _order = Compare;
+    public PutBuffer() => _comparison = Compare;
 
     public int Count { get; private set; }
 
@@ -37,7 +37,8 @@ internal sealed class PutBuffer
     public bool HasRoom(int keyLength, int valueLength)
         => CanBuffer(keyLength, valueLength) && _length + keyLength + valueLength <= BytesMax;
 
-    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int order, in VersionOrigin origin = default)
+    public void Add(
+        ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int subRevision, in InitialKeyMetadata origin = default)
     {
         Span<byte> bytes = _memory.Reserve(_length, key.Length + value.Length);
         if (Count == _puts.Length)
@@ -55,7 +56,7 @@ internal sealed class PutBuffer
             _isSorted = _isSorted && previousKey.SequenceCompareTo(key) <= 0;
             _prefixLength = Math.Min(_prefixLength, previousKey.CommonPrefixLength(key));
         }
-        _puts[Count++] = new PendingPut(_length, key.Length, value.Length, lease, revision, order, origin);
+        _puts[Count++] = new PendingPut(_length, key.Length, value.Length, lease, revision, subRevision, origin);
         _length += bytes.Length;
     }
 
@@ -67,19 +68,19 @@ internal sealed class PutBuffer
         if (_sortEntries.Length < Count)
             _sortEntries = new SortEntry[_puts.Length];
         for (int i = 0; i < Count; i++)
-            _sortEntries[i] = new SortEntry(_isSorted ? 0 : Head(Key(_puts[i])[_prefixLength..]), i);
+            _sortEntries[i] = new SortEntry(_isSorted ? 0 : SortPrefix(Key(_puts[i])[_prefixLength..]), i);
         Span<SortEntry> entries = _sortEntries.AsSpan(0, Count);
         if (_isSorted)
             return entries;
         entries.Sort();
-        // Puts with equal heads (see Head) usually have the same key, and are then already in order.
+        // Puts with an equal SortPrefix usually have the same key, and are then already in order.
         for (int start = 0, end; start < entries.Length; start = end)
         {
             bool isInOrder = true;
-            for (end = start + 1; end < entries.Length && entries[end].Head == entries[start].Head; end++)
+            for (end = start + 1; end < entries.Length && entries[end].SortPrefix == entries[start].SortPrefix; end++)
                 isInOrder = isInOrder && Compare(entries[end - 1], entries[end]) < 0;
             if (!isInOrder)
-                entries[start..end].Sort(_order);
+                entries[start..end].Sort(_comparison);
         }
         return entries;
     }
@@ -98,27 +99,27 @@ internal sealed class PutBuffer
     }
 
     // Returns a key's first eight bytes as a sortable number. They distinguish most keys, so the sort rarely reads the keys themselves.
-    private static ulong Head(ReadOnlySpan<byte> rest)
+    private static ulong SortPrefix(ReadOnlySpan<byte> rest)
     {
         if (rest.Length >= sizeof(ulong))
             return BinaryPrimitives.ReadUInt64BigEndian(rest);
-        ulong head = 0;
+        ulong sortPrefix = 0;
         for (int i = 0; i < rest.Length; i++)
-            head |= (ulong)rest[i] << (56 - 8 * i);
-        return head;
+            sortPrefix |= (ulong)rest[i] << (56 - 8 * i);
+        return sortPrefix;
     }
 
     private int Compare(SortEntry left, SortEntry right)
     {
-        int order = Key(_puts[left.Index]).SequenceCompareTo(Key(_puts[right.Index]));
-        return order != 0 ? order : left.Index - right.Index;
+        int comparison = Key(_puts[left.Index]).SequenceCompareTo(Key(_puts[right.Index]));
+        return comparison != 0 ? comparison : left.Index - right.Index;
     }
 
     /// <summary>A put's entry in the sort.</summary>
-    /// <param name="Head">The key's first bytes after the shared prefix, as a sortable number.</param>
+    /// <param name="SortPrefix">The key's first bytes after the shared prefix, as a sortable number.</param>
     /// <param name="Index">Its index.</param>
-    public readonly record struct SortEntry(ulong Head, int Index) : IComparable<SortEntry>
+    public readonly record struct SortEntry(ulong SortPrefix, int Index) : IComparable<SortEntry>
     {
-        public int CompareTo(SortEntry other) => Head == other.Head ? Index - other.Index : Head < other.Head ? -1 : 1;
+        public int CompareTo(SortEntry other) => SortPrefix == other.SortPrefix ? Index - other.Index : SortPrefix < other.SortPrefix ? -1 : 1;
     }
 }

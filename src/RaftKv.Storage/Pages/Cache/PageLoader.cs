@@ -1,7 +1,7 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>Reads pages into frames, and verifies each page's checksum, number and structure.</summary>
-internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable table, FrameAllocator frames, PendingChecksums checksums)
+internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable table, PageFrameAllocator frames, PendingChecksumTracker checksums)
 {
     /// <summary>Reads a page into a private frame. The reader must be pinned.</summary>
     public byte* Read(PagePointer pointer, ReaderSlot reader)
@@ -10,13 +10,13 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
         {
             uint checksum = checksums.ChecksumOf(pointer);
             if (checksum == 0)
-                throw file.Corrupt(pointer.Page, $"a pointer leads to page {pointer.Page}, which was never written");
+                throw file.ReportCorruption(pointer.Page, $"a pointer leads to page {pointer.Page}, which was never written");
             byte* frame = TryRead(pointer.Page, checksum, reader);
             if (frame != null)
                 return frame;
             // A checkpoint may have resealed this spilled page during the read. The page is then cached or has a new checksum, so retry.
             if (!WasWrittenSince(pointer, checksum))
-                throw file.WrongChecksum(pointer.Page);
+                throw file.ReportChecksumMismatch(pointer.Page);
         }
     }
 
@@ -24,8 +24,8 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
     {
         lock (cacheLock)
         {
-            PageEntry* entry = table.Find(pointer.Page);
-            return (entry != null && entry->Frame != 0) || checksums.ChecksumOf(pointer) != checksum;
+            PageTableEntry* entry = table.Find(pointer.Page);
+            return (entry != null && entry->FrameAddress != 0) || checksums.ChecksumOf(pointer) != checksum;
         }
     }
 
@@ -41,7 +41,7 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
             if (!PageFile.Matches(checksum, bytes))
                 return null;
             if (new NodePage(frame).Validate(page, file.PageSizeBytes) is string defect)
-                throw file.Corrupt(page, defect);
+                throw file.ReportCorruption(page, defect);
             isValid = true;
             return frame;
         }

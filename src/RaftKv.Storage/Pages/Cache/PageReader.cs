@@ -18,14 +18,14 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     public PageFile File { get; } = cache.File;
 
     /// <summary>Changes whenever previously found addresses become invalid.</summary>
-    public int Version { get; private set; }
+    public int PinVersion { get; private set; }
 
     /// <summary>Begins an access, and ends the previous access.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Pin()
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
-        Version++;
+        PinVersion++;
         Interlocked.Exchange(ref slot.AccessEpoch, registry.Epoch);   // a full fence, so the access is visible before any entry is read
     }
 
@@ -41,7 +41,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Unpin()
     {
-        Version++;
+        PinVersion++;
         Volatile.Write(ref slot.PinnedFrame, 0);
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.Idle);
     }
@@ -53,7 +53,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     public void End()
     {
         _hasEnded = true;
-        Version++;
+        PinVersion++;
         ReaderRegistry.Release(slot);
     }
 

@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Maps a page number to its <see cref="PageEntry"/> with a three-level radix tree. The native memory never moves, so readers need no lock. Only
+/// Maps a page number to its <see cref="PageTableEntry"/> with a three-level radix tree. The native memory never moves, so readers need no lock. Only
 /// pages with in-memory state have entries, so the table grows with the cache and not with the file.
 /// </summary>
 /// <remarks>
@@ -17,22 +17,22 @@ namespace RaftKv.Storage.Pages;
 internal sealed unsafe class PageTable : IDisposable
 {
     /// <summary>The size of one node of the table.</summary>
-    public const int PieceBytes = LeafPages * 16;
+    public const int NodeBytes = EntriesPerLeaf * 16;
 
     /// <summary>The number of entries in one leaf.</summary>
-    public const int LeafPages = 1 << LeafShift;
+    public const int EntriesPerLeaf = 1 << LeafShift;
 
     private const int LeafShift = 5;
     private const int BranchShift = 6;
     private const int BranchMask = (1 << BranchShift) - 1;
-    private const int FirstRootLength = 64;
+    private const int InitialRootLength = 64;
 
-    private readonly Stack<long> _pieces = new();
+    private readonly Stack<long> _freeNodes = new();
     private readonly List<long> _roots = [];    // readers may still use the earlier ones
-    private PageEntry*** _root;
+    private PageTableEntry*** _root;
     private uint _rootLength;
 
-    public PageTable() => GrowRoot(FirstRootLength);
+    public PageTable() => GrowRoot(InitialRootLength);
 
     /// <summary>Leaves below this number may exist.</summary>
     public uint LeafEnd { get; private set; }
@@ -41,24 +41,24 @@ internal sealed unsafe class PageTable : IDisposable
     public long RootBytes { get; private set; }
 
     /// <summary>Whether enough memory is available for one <see cref="Add"/>.</summary>
-    public bool HasPieces => _pieces.Count >= 2;
+    public bool HasFreeNodes => _freeNodes.Count >= 2;
 
     /// <summary>Returns a page's entry, or null if its leaf does not exist.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public PageEntry* Find(uint page)
+    public PageTableEntry* Find(uint page)
     {
-        PageEntry* leaf = Leaf(page >> LeafShift);
-        return leaf == null ? null : leaf + (page & (LeafPages - 1));
+        PageTableEntry* leaf = Leaf(page >> LeafShift);
+        return leaf == null ? null : leaf + (page & (EntriesPerLeaf - 1));
     }
 
     /// <summary>Returns a leaf's entries, or null if the leaf does not exist.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public PageEntry* Leaf(uint leaf)
+    public PageTableEntry* Leaf(uint leaf)
     {
         // Read the length first, because it is published after the root array.
         if (leaf >> BranchShift >= Volatile.Read(ref _rootLength))
             return null;
-        PageEntry** branch = _root[leaf >> BranchShift];
+        PageTableEntry** branch = _root[leaf >> BranchShift];
         return branch == null ? null : branch[leaf & BranchMask];
     }
 
@@ -69,60 +69,60 @@ internal sealed unsafe class PageTable : IDisposable
         => leaf >> BranchShift < _rootLength && _root[leaf >> BranchShift] != null ? 1 : BranchMask + 1 - (leaf & BranchMask);
 
     /// <summary>Adds memory for the table's nodes.</summary>
-    public void AddPieces(byte* memory, int bytes)
+    public void AddNodeMemory(byte* memory, int bytes)
     {
-        for (int at = 0; at + PieceBytes <= bytes; at += PieceBytes)
-            _pieces.Push((long)(memory + at));
+        for (int at = 0; at + NodeBytes <= bytes; at += NodeBytes)
+            _freeNodes.Push((long)(memory + at));
     }
 
     /// <summary>Reuses the memory of a leaf that no reader can access any more.</summary>
-    public void ReturnPiece(long piece) => _pieces.Push(piece);
+    public void ReturnNode(long node) => _freeNodes.Push(node);
 
-    /// <summary>Returns a page's entry, and creates it if necessary. <see cref="HasPieces"/> must be true.</summary>
-    public PageEntry* Add(uint page)
+    /// <summary>Returns a page's entry, and creates it if necessary. <see cref="HasFreeNodes"/> must be true.</summary>
+    public PageTableEntry* Add(uint page)
     {
         uint leaf = page >> LeafShift;
         if (leaf >> BranchShift >= _rootLength)
             GrowRoot(Math.Max(2 * _rootLength, (leaf >> BranchShift) + 1));
-        ref PageEntry** branch = ref _root[leaf >> BranchShift];
+        ref PageTableEntry** branch = ref _root[leaf >> BranchShift];
         if (branch == null)
-            branch = (PageEntry**)NewPiece();
-        ref PageEntry* entries = ref branch[leaf & BranchMask];
+            branch = (PageTableEntry**)AllocateNode();
+        ref PageTableEntry* entries = ref branch[leaf & BranchMask];
         if (entries == null)
         {
-            entries = (PageEntry*)NewPiece();
+            entries = (PageTableEntry*)AllocateNode();
             LeafEnd = Math.Max(LeafEnd, leaf + 1);
         }
-        return entries + (page & (LeafPages - 1));
+        return entries + (page & (EntriesPerLeaf - 1));
     }
 
     /// <summary>Unlinks a leaf whose entries are all unused, and returns its memory.</summary>
     public long Remove(uint leaf)
     {
-        ref PageEntry* entries = ref _root[leaf >> BranchShift][leaf & BranchMask];
-        long piece = (long)entries;
+        ref PageTableEntry* entries = ref _root[leaf >> BranchShift][leaf & BranchMask];
+        long node = (long)entries;
         entries = null;
-        return piece;
+        return node;
     }
 
-    private void* NewPiece()
+    private void* AllocateNode()
     {
-        var piece = (void*)_pieces.Pop();
-        NativeMemory.Clear(piece, PieceBytes);
+        var node = (void*)_freeNodes.Pop();
+        NativeMemory.Clear(node, NodeBytes);
         Thread.MemoryBarrier();     // a reader must see the piece cleared before it sees the link
-        return piece;
+        return node;
     }
 
     private void GrowRoot(uint length)
     {
-        var root = (PageEntry***)NativeMemory.AllocZeroed(length, (nuint)sizeof(PageEntry**));
+        var root = (PageTableEntry***)NativeMemory.AllocZeroed(length, (nuint)sizeof(PageTableEntry**));
         for (uint i = 0; i < _rootLength; i++)
             root[i] = _root[i];
         // Fill the new root before publishing it, because a reader that checked the old length may already use it.
         Volatile.WriteBarrier();
         _root = root;
         _roots.Add((long)root);
-        RootBytes += length * sizeof(PageEntry**);
+        RootBytes += length * sizeof(PageTableEntry**);
         Volatile.Write(ref _rootLength, length);
     }
 

@@ -13,7 +13,7 @@ internal sealed class ReaderRegistry
     /// <summary>The current epoch; it advances after frames were unlinked.</summary>
     public long Epoch => Volatile.Read(ref _epoch);
 
-    public void Advance() => Interlocked.Increment(ref _epoch);
+    public void AdvanceEpoch() => Interlocked.Increment(ref _epoch);
 
     /// <summary>Takes a free slot, making more when all are taken.</summary>
     public ReaderSlot Acquire()
@@ -81,7 +81,7 @@ internal sealed class ReaderRegistry
     }
 
     /// <summary>The oldest epoch at which a reader may still touch frames.</summary>
-    public long OldestAccess()
+    public long OldestAccessEpoch()
     {
         Interlocked.MemoryBarrier();
         long oldest = Epoch;

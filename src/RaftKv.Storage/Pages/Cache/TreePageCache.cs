@@ -4,21 +4,21 @@ namespace RaftKv.Storage.Pages;
 
 /// <summary>
 /// Caches tree pages in native memory, within one budget. A hit takes three array lookups and no lock. A miss reads the page
-/// (<see cref="PageLoader"/>) into a frame (<see cref="FrameAllocator"/>) and links that frame into the page table.
+/// (<see cref="PageLoader"/>) into a frame (<see cref="PageFrameAllocator"/>) and links that frame into the page table.
 /// </summary>
 internal sealed unsafe class TreePageCache : IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly FrameAllocator _frames;
+    private readonly PageFrameAllocator _frames;
     private readonly PageLoader _loader;
 
     public TreePageCache(PageFile file, ReaderRegistry readers, long budgetBytes)
     {
         File = file;
         PageSizeBytes = file.PageSizeBytes;
-        _frames = new FrameAllocator(_lock, file, readers, Table, budgetBytes);
-        Dirty = new DirtyPages(_lock, Table, _frames, PageSizeBytes);
-        Checksums = new PendingChecksums(_lock, Table, _frames, Dirty, PageSizeBytes);
+        _frames = new PageFrameAllocator(_lock, file, readers, Table, budgetBytes);
+        Dirty = new DirtyPageTracker(_lock, Table, _frames, PageSizeBytes);
+        Checksums = new PendingChecksumTracker(_lock, Table, _frames, Dirty, PageSizeBytes);
         _loader = new PageLoader(_lock, file, Table, _frames, Checksums);
     }
 
@@ -29,10 +29,10 @@ internal sealed unsafe class TreePageCache : IDisposable
     public PageFile File { get; }
 
     /// <summary>Pages whose only copy is in memory.</summary>
-    public DirtyPages Dirty { get; }
+    public DirtyPageTracker Dirty { get; }
 
     /// <summary>The checksums that are not yet stored in the pointers to their pages.</summary>
-    public PendingChecksums Checksums { get; }
+    public PendingChecksumTracker Checksums { get; }
 
     /// <summary>The native memory in use for pages and the page table.</summary>
     public long AllocatedBytes
@@ -47,62 +47,62 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// <summary>Prefetches the start of a cached page into the CPU cache.</summary>
     public void Prefetch(PagePointer pointer)
     {
-        PageEntry* entry = Table.Find(pointer.Page);
-        long frame = entry == null ? 0 : Volatile.Read(ref entry->Frame);
+        PageTableEntry* entry = Table.Find(pointer.Page);
+        long frame = entry == null ? 0 : Volatile.Read(ref entry->FrameAddress);
         if (frame == 0)
             return;
-        new NodePage((byte*)frame).PrefetchHead();
+        new NodePage((byte*)frame).PrefetchHeader();
     }
 
     /// <summary>Returns a page's bytes, or null if it is not cached. They are valid until the caller's access ends.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public byte* Find(uint page)
     {
-        PageEntry* entry = Table.Find(page);
+        PageTableEntry* entry = Table.Find(page);
         if (entry == null)
             return null;
-        long frame = Volatile.Read(ref entry->Frame);
+        long frame = Volatile.Read(ref entry->FrameAddress);
         if (frame != 0 && entry->Referenced == 0)
             entry->Referenced = 1;
         return (byte*)frame;
     }
 
     /// <summary>Reads a page into the cache. The reader must be pinned.</summary>
-    public byte* Load(PagePointer pointer, ReaderSlot reader) => Link(pointer.Page, Read(pointer, reader));
+    public byte* Load(PagePointer pointer, ReaderSlot reader) => PublishFrame(pointer.Page, Read(pointer, reader));
 
     /// <summary>
-    /// Reads an uncached page into a private frame, which the caller passes to <see cref="Adopt"/>, <see cref="Link"/> or <see cref="Drop"/>. The
-    /// reader must be pinned.
+    /// Reads an uncached page into a private frame, which the caller passes to <see cref="AdoptFrame"/>, <see cref="PublishFrame"/> or
+    /// <see cref="FreeFrame"/>. The reader must be pinned.
     /// </summary>
     public byte* Read(PagePointer pointer, ReaderSlot reader) => _loader.Read(pointer, reader);
 
     /// <summary>Publishes a frame that was read, unless another thread cached the page first. Returns the cached frame.</summary>
-    public byte* Link(uint page, byte* frame)
+    public byte* PublishFrame(uint page, byte* frame)
     {
         lock (_lock)
         {
-            PageEntry* entry = _frames.GetOrAddEntry(page, (long)frame);
-            if (entry->Frame != 0)
+            PageTableEntry* entry = _frames.GetOrAddEntry(page, (long)frame);
+            if (entry->FrameAddress != 0)
             {
                 _frames.Free((long)frame);
-                return (byte*)entry->Frame;
+                return (byte*)entry->FrameAddress;
             }
             // Only a second access earns a second chance. Otherwise pages that are read once, such as large values, would displace the keys.
             entry->Referenced = 0;
-            Volatile.Write(ref entry->Frame, (long)frame);
+            Volatile.Write(ref entry->FrameAddress, (long)frame);
             return frame;
         }
     }
 
     /// <summary>Frees a private frame that is not needed.</summary>
-    public void Drop(byte* frame)
+    public void FreeFrame(byte* frame)
     {
         lock (_lock)
             _frames.Free((long)frame);
     }
 
     /// <summary>Uses a private frame, which holds a copy of another page, for a new page. Writer only.</summary>
-    public void Adopt(uint page, byte* frame)
+    public void AdoptFrame(uint page, byte* frame)
     {
         lock (_lock)
             Create(page, (long)frame);
@@ -123,11 +123,11 @@ internal sealed unsafe class TreePageCache : IDisposable
 
     private byte* Create(uint page, long frame)
     {
-        PageEntry* entry = _frames.GetOrAddEntry(page, frame);
-        Invariant.Check(entry->Frame == 0);
-        *entry = new PageEntry { Dirty = PageEntry.InMemoryOnly, Referenced = 1 };
-        Dirty.Add(page, isChange: true);
-        Volatile.Write(ref entry->Frame, frame);
+        PageTableEntry* entry = _frames.GetOrAddEntry(page, frame);
+        Invariant.Check(entry->FrameAddress == 0);
+        *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, Referenced = 1 };
+        Dirty.Add(page, isWriterChange: true);
+        Volatile.Write(ref entry->FrameAddress, frame);
         return (byte*)frame;
     }
 
@@ -136,30 +136,30 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// </summary>
     /// <param name="page">The page.</param>
     /// <param name="frame">The frame in which the caller found the page.</param>
-    /// <param name="isChange">True if the writer will change the page. False if a checkpoint is sealing it.</param>
-    public bool TryMarkDirty(uint page, byte* frame, bool isChange)
+    /// <param name="isWriterChange">True if the writer will change the page. False if a checkpoint is sealing it.</param>
+    public bool TryMarkDirty(uint page, byte* frame, bool isWriterChange)
     {
-        PageEntry* existing = Table.Find(page);
-        if (existing != null && Volatile.Read(ref existing->Dirty) == PageEntry.InMemoryOnly)
+        PageTableEntry* existing = Table.Find(page);
+        if (existing != null && Volatile.Read(ref existing->DirtyState) == PageTableEntry.InMemoryOnly)
             return true;
         lock (_lock)
         {
-            PageEntry* entry = Table.Find(page);
-            if (entry == null || entry->Frame != (long)frame)
+            PageTableEntry* entry = Table.Find(page);
+            if (entry == null || entry->FrameAddress != (long)frame)
                 return false;
-            if (entry->Dirty != 0)
+            if (entry->DirtyState != 0)
             {
                 Dirty.MarkDirtyAgain(page);
                 return true;
             }
-            entry->Dirty = PageEntry.InMemoryOnly;
-            Dirty.Add(page, isChange);
+            entry->DirtyState = PageTableEntry.InMemoryOnly;
+            Dirty.Add(page, isWriterChange);
             return true;
         }
     }
 
     /// <summary>Returns a dirty page's frame.</summary>
-    public byte* FrameOf(uint page) => (byte*)Table.Find(page)->Frame;
+    public byte* FrameOf(uint page) => (byte*)Table.Find(page)->FrameAddress;
 
     /// <summary>Drops pages that no reader can reach, and frees their frames immediately.</summary>
     public void Discard(List<uint> pages)
@@ -173,13 +173,13 @@ internal sealed unsafe class TreePageCache : IDisposable
 
     private void Discard(uint page)
     {
-        PageEntry* entry = Table.Find(page);
+        PageTableEntry* entry = Table.Find(page);
         if (entry == null)
             return;
-        if (entry->Dirty != 0)
+        if (entry->DirtyState != 0)
             Dirty.Remove();
-        if (entry->Frame != 0)
-            _frames.Free(entry->Frame);
+        if (entry->FrameAddress != 0)
+            _frames.Free(entry->FrameAddress);
         *entry = default;
     }
 
@@ -196,11 +196,11 @@ internal sealed unsafe class TreePageCache : IDisposable
         {
             foreach (uint page in pages)
             {
-                PageEntry* entry = Table.Find(page);
-                if (entry == null || entry->Frame == 0 || (entry->Dirty | entry->Unsealed) != 0)
+                PageTableEntry* entry = Table.Find(page);
+                if (entry == null || entry->FrameAddress == 0 || (entry->DirtyState | entry->LacksChildChecksums) != 0)
                     continue;
-                _frames.Free(entry->Frame);
-                entry->Frame = 0;
+                _frames.Free(entry->FrameAddress);
+                entry->FrameAddress = 0;
             }
         }
     }

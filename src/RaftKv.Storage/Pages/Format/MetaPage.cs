@@ -21,29 +21,29 @@ internal sealed class MetaPage
     public const int FragmentTree = TreeCount;
 
     public const int RootCount = TreeCount + 1;
-    public const int MarkCount = 16;
-    public const int VersionMax = PackingVersion;
+    public const int MetaFieldCount = 16;
+    public const int VersionMax = PackedValuesVersion;
     public const int VersionMin = 1;
 
     /// <summary>The first format version with fragments and compressed values.</summary>
-    public const int PackingVersion = 5;
+    public const int PackedValuesVersion = 5;
 
     /// <summary>The default format version, which every release can read.</summary>
     private const int DefaultVersion = 2;
 
-    /// <summary>The mark that is 1 while values from before <see cref="PackingVersion"/> remain to be converted.</summary>
-    public const int UnpackedMark = MarkCount - 4;
+    /// <summary>The mark that is 1 while values from before <see cref="PackedValuesVersion"/> remain to be converted.</summary>
+    public const int HasUnpackedValuesField = MetaFieldCount - 4;
 
     /// <summary>The index of the mark in which the layer above requests a later format version. The mark is 0 if none is needed.</summary>
-    public const int VersionMark = MarkCount - 2;
+    public const int FormatVersionField = MetaFieldCount - 2;
 
     /// <summary>The mark that counts the pages of overflow runs. Marks without a name here belong to the layer above.</summary>
-    public const int RunPagesMark = MarkCount - 1;
+    public const int OverflowPagesField = MetaFieldCount - 1;
 
     private const ulong Magic = 0x31_52_54_53_56_4B_46_52;   // "RFKVSTR1" read as little endian
     private const int TreesOffset = 64;
-    private const int MarksOffset = TreesOffset + TreeCount * 16;
-    private const int FragmentTreeOffset = MarksOffset + MarkCount * 8;
+    private const int MetaFieldsOffset = TreesOffset + TreeCount * 16;
+    private const int FragmentTreeOffset = MetaFieldsOffset + MetaFieldCount * 8;
     private const int ChecksumOffset = Bytes - 4;
 
     public required int PageSizeBytes { get; init; }
@@ -63,17 +63,17 @@ internal sealed class MetaPage
     public required TreeRoot[] Trees { get; init; }
 
     /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
-    public required long[] Marks { get; init; }
+    public required long[] MetaFields { get; init; }
 
     /// <summary>The format version that a file with these marks has.</summary>
-    public static int VersionOf(long[] marks) => (int)Math.Max(DefaultVersion, marks[VersionMark]);
+    public static int VersionOf(long[] metaFields) => (int)Math.Max(DefaultVersion, metaFields[FormatVersionField]);
 
     public void Write(Span<byte> destination)
     {
         destination = destination[..Bytes];
         destination.Clear();
         BinaryPrimitives.WriteUInt64LittleEndian(destination, Magic);
-        BinaryPrimitives.WriteUInt32LittleEndian(destination[8..], (uint)VersionOf(Marks));
+        BinaryPrimitives.WriteUInt32LittleEndian(destination[8..], (uint)VersionOf(MetaFields));
         BinaryPrimitives.WriteInt32LittleEndian(destination[12..], PageSizeBytes);
         BinaryPrimitives.WriteInt64LittleEndian(destination[16..], Sequence);
         BinaryPrimitives.WriteInt64LittleEndian(destination[24..], Transaction);
@@ -87,8 +87,8 @@ internal sealed class MetaPage
             BinaryPrimitives.WriteUInt32LittleEndian(tree[4..], Trees[i].Root.Checksum);
             BinaryPrimitives.WriteInt64LittleEndian(tree[8..], Trees[i].Count);
         }
-        for (int i = 0; i < MarkCount; i++)
-            BinaryPrimitives.WriteInt64LittleEndian(destination[(MarksOffset + i * 8)..], Marks[i]);
+        for (int i = 0; i < MetaFieldCount; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(destination[(MetaFieldsOffset + i * 8)..], MetaFields[i]);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[ChecksumOffset..], PageChecksum.Of(destination[..ChecksumOffset]));
     }
 
@@ -113,9 +113,9 @@ internal sealed class MetaPage
             trees[i] = new TreeRoot(new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(tree),
                 BinaryPrimitives.ReadUInt32LittleEndian(tree[4..])), BinaryPrimitives.ReadInt64LittleEndian(tree[8..]));
         }
-        var marks = new long[MarkCount];
-        for (int i = 0; i < MarkCount; i++)
-            marks[i] = BinaryPrimitives.ReadInt64LittleEndian(source[(MarksOffset + i * 8)..]);
+        var metaFields = new long[MetaFieldCount];
+        for (int i = 0; i < MetaFieldCount; i++)
+            metaFields[i] = BinaryPrimitives.ReadInt64LittleEndian(source[(MetaFieldsOffset + i * 8)..]);
         var meta = new MetaPage
         {
             PageSizeBytes = BinaryPrimitives.ReadInt32LittleEndian(source[12..]),
@@ -125,7 +125,7 @@ internal sealed class MetaPage
             FreeList = new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(source[36..]),
                 BinaryPrimitives.ReadUInt32LittleEndian(source[40..])),
             Trees = trees,
-            Marks = marks,
+            MetaFields = metaFields,
         };
         return meta.IsValid() ? meta : null;
     }

@@ -21,15 +21,15 @@ internal readonly unsafe struct NodePage(byte* start)
 {
     public const int HeaderBytes = 32;
     public const int SlotBytes = 8;
-    public const int LeafCellBytes = 2;
-    public const int BranchCellBytes = 16;
-    public const int RunFlag = 0x8000;
-    public const int LongFlag = 0x8000;
+    public const int LeafCellHeaderBytes = 2;
+    public const int BranchCellHeaderBytes = 16;
+    public const int OverflowFlag = 0x8000;
+    public const int LongKeyFlag = 0x8000;
 
     /// <summary>The minimum inline bytes of a long key after the prefix, so that the slot's four key bytes are all available.</summary>
-    public const int LongSuffixBytesMin = 4;
+    public const int LongKeySuffixBytesMin = 4;
 
-    private const long RunFreeFlag = long.MinValue;
+    private const long NoOverflowFlag = long.MinValue;
 
     public byte* Start => start;
 
@@ -53,7 +53,7 @@ internal readonly unsafe struct NodePage(byte* start)
 
     public bool IsLeaf => Kind == PageKind.Leaf;
 
-    public int CellHeaderBytes => IsLeaf ? LeafCellBytes : BranchCellBytes;
+    public int CellHeaderBytes => IsLeaf ? LeafCellHeaderBytes : BranchCellHeaderBytes;
 
     public ReadOnlySpan<byte> Prefix => new(start + PrefixOffset, PrefixLength);
 
@@ -65,31 +65,31 @@ internal readonly unsafe struct NodePage(byte* start)
     public int CellOffset(int index) => *(ushort*)(Slot(index) + 4);
 
     /// <summary>Bytes of the key after the prefix that are in the cell.</summary>
-    public int SuffixLength(int index) => *(ushort*)(Slot(index) + 6) & ~LongFlag;
+    public int SuffixLength(int index) => *(ushort*)(Slot(index) + 6) & ~LongKeyFlag;
 
     /// <summary>Whether the cell has only the beginning of its key.</summary>
-    public bool IsLongKey(int index) => (*(ushort*)(Slot(index) + 6) & LongFlag) != 0;
+    public bool IsLongKey(int index) => (*(ushort*)(Slot(index) + 6) & LongKeyFlag) != 0;
 
     /// <summary>Returns the overflow run that holds the rest of a long key.</summary>
-    public RunReference KeyRun(int index) => RunReference.FromEnd(new ReadOnlySpan<byte>(start, KeyEnd(index)));
+    public OverflowReference GetKeyOverflow(int index) => OverflowReference.ReadFromEnd(new ReadOnlySpan<byte>(start, KeyEnd(index)));
 
     /// <summary>Updates the reference to a long key's overflow run.</summary>
-    public void SetKeyRun(int index, RunReference run)
-        => run.Write(new Span<byte>(start + KeyEnd(index) - RunReference.Bytes, RunReference.Bytes));
+    public void SetKeyOverflow(int index, OverflowReference overflow)
+        => overflow.Write(new Span<byte>(start + KeyEnd(index) - OverflowReference.Bytes, OverflowReference.Bytes));
 
-    private int KeyEnd(int index) => CellOffset(index) + CellHeaderBytes + StoredLength(index);
+    private int KeyEnd(int index) => CellOffset(index) + CellHeaderBytes + StoredKeyLength(index);
 
     // Returns the key's size in the cell, including any run reference.
-    private int StoredLength(int index)
+    private int StoredKeyLength(int index)
     {
         int length = *(ushort*)(Slot(index) + 6);
-        return length < LongFlag ? length : (length & ~LongFlag) + RunReference.Bytes;
+        return length < LongKeyFlag ? length : (length & ~LongKeyFlag) + OverflowReference.Bytes;
     }
 
     /// <summary>Returns the inline part of the key after the prefix.</summary>
     public ReadOnlySpan<byte> Suffix(int index) => new(start + CellOffset(index) + CellHeaderBytes, SuffixLength(index));
 
-    public int KeyLength(int index) => PrefixLength + SuffixLength(index) + (IsLongKey(index) ? (int)KeyRun(index).Length : 0);
+    public int KeyLength(int index) => PrefixLength + SuffixLength(index) + (IsLongKey(index) ? (int)GetKeyOverflow(index).Length : 0);
 
     /// <summary>Copies a key, reading the rest of a long one from the file.</summary>
     public int CopyKey(int index, PageFile file, Span<byte> destination)
@@ -97,7 +97,7 @@ internal readonly unsafe struct NodePage(byte* start)
         Prefix.CopyTo(destination);
         Suffix(index).CopyTo(destination[PrefixLength..]);
         int length = PrefixLength + SuffixLength(index);
-        return IsLongKey(index) ? length + file.ReadRun(KeyRun(index), destination[length..]) : length;
+        return IsLongKey(index) ? length + file.ReadOverflow(GetKeyOverflow(index), destination[length..]) : length;
     }
 
     public byte[] Key(int index, PageFile file)
@@ -108,22 +108,23 @@ internal readonly unsafe struct NodePage(byte* start)
     }
 
     /// <summary>Value length and the run flag, as stored.</summary>
-    public int ValueInfo(int index) => *(ushort*)(start + CellOffset(index));
+    public int ValueLengthAndFlag(int index) => *(ushort*)(start + CellOffset(index));
 
     public ReadOnlySpan<byte> Value(int index)
     {
         int cell = CellOffset(index);
-        return new ReadOnlySpan<byte>(start + cell + LeafCellBytes + StoredLength(index), *(ushort*)(start + cell) & ~RunFlag);
+        return new ReadOnlySpan<byte>(start + cell + LeafCellHeaderBytes + StoredKeyLength(index), *(ushort*)(start + cell) & ~OverflowFlag);
     }
 
     /// <summary>Returns the reference to a leaf cell's value. For an inline value, it is a reference to an empty run.</summary>
-    public ValueReference Reference(int index) => (ValueInfo(index) & RunFlag) != 0 ? ValueReference.FromEnd(Value(index)) : default;
+    public ValueReference GetValueReference(int index) =>
+        (ValueLengthAndFlag(index) & OverflowFlag) != 0 ? ValueReference.ReadFromEnd(Value(index)) : default;
 
     /// <summary>Updates the reference to a value that is outside its cell.</summary>
-    public void SetReference(int index, ValueReference value)
+    public void SetValueReference(int index, ValueReference value)
     {
         int end = CellOffset(index) + CellLength(index);
-        value.Write(new Span<byte>(start + end - RunReference.Bytes, RunReference.Bytes));
+        value.Write(new Span<byte>(start + end - OverflowReference.Bytes, OverflowReference.Bytes));
     }
 
     public PagePointer Child(int index)
@@ -140,25 +141,25 @@ internal readonly unsafe struct NodePage(byte* start)
     }
 
     /// <summary>Whether a cell's own key or value uses an overflow run.</summary>
-    public bool HasRun(int index) => IsLongKey(index) || (IsLeaf && (ValueInfo(index) & RunFlag) != 0);
+    public bool HasOverflow(int index) => IsLongKey(index) || (IsLeaf && (ValueLengthAndFlag(index) & OverflowFlag) != 0);
 
     private ref long Summary(int index) => ref *(long*)(start + CellOffset(index) + 8);
 
     /// <summary>Entries in the leaves below a child.</summary>
-    public long ChildCount(int index) => Summary(index) & ~RunFreeFlag;
+    public long SubtreeEntryCount(int index) => Summary(index) & ~NoOverflowFlag;
 
     /// <summary>Whether a child's subtree is known to have no overflow runs.</summary>
-    public bool IsRunFree(int index) => (Summary(index) & RunFreeFlag) != 0;
+    public bool HasNoOverflow(int index) => (Summary(index) & NoOverflowFlag) != 0;
 
-    public void SetChildCount(int index, long count) => Summary(index) = (Summary(index) & RunFreeFlag) | count;
+    public void SetSubtreeEntryCount(int index, long count) => Summary(index) = (Summary(index) & NoOverflowFlag) | count;
 
     /// <summary>Records that a child's subtree has an overflow run.</summary>
-    public void SetHasRuns(int index) => Summary(index) &= ~RunFreeFlag;
+    public void SetHasOverflow(int index) => Summary(index) &= ~NoOverflowFlag;
 
     public void SetSummary(int index, long summary) => Summary(index) = summary;
 
     /// <summary>Entries in the leaves below this page, or in it when it is a leaf.</summary>
-    public long EntryCount() => Summarize() & ~RunFreeFlag;
+    public long EntryCount() => Summarize() & ~NoOverflowFlag;
 
     /// <summary>Computes the summary that this page's parent stores: the subtree's entry count, and whether it is free of overflow runs.</summary>
     public long Summarize()
@@ -166,14 +167,14 @@ internal readonly unsafe struct NodePage(byte* start)
         if (IsLeaf)
             return SummarizeLeaf();
         long count = 0;
-        long runFree = RunFreeFlag;
+        long noOverflowFlag = NoOverflowFlag;
         for (int i = 0; i < Count; i++)
         {
-            count += ChildCount(i);
-            if (IsLongKey(i) || !IsRunFree(i))
-                runFree = 0;
+            count += SubtreeEntryCount(i);
+            if (IsLongKey(i) || !HasNoOverflow(i))
+                noOverflowFlag = 0;
         }
-        return count | runFree;
+        return count | noOverflowFlag;
     }
 
     private long SummarizeLeaf()
@@ -181,12 +182,14 @@ internal readonly unsafe struct NodePage(byte* start)
         int count = Count;
         int flags = 0;
         for (int i = 0; i < count; i++)
-            flags |= (*(ushort*)(Slot(i) + 6) & LongFlag) | (ValueInfo(i) & RunFlag);
-        return flags == 0 ? (uint)count | RunFreeFlag : count;
+            flags |= (*(ushort*)(Slot(i) + 6) & LongKeyFlag) | (ValueLengthAndFlag(i) & OverflowFlag);
+        return flags == 0 ? (uint)count | NoOverflowFlag : count;
     }
 
     public int CellLength(int index)
-        => IsLeaf ? LeafCellBytes + StoredLength(index) + (ValueInfo(index) & ~RunFlag) : BranchCellBytes + StoredLength(index);
+        => IsLeaf
+            ? LeafCellHeaderBytes + StoredKeyLength(index) + (ValueLengthAndFlag(index) & ~OverflowFlag)
+            : BranchCellHeaderBytes + StoredKeyLength(index);
 
     /// <summary>The bytes in use, excluding those of removed cells.</summary>
     public int UsedBytes(int pageSizeBytes) => HeaderBytes + Count * SlotBytes + (pageSizeBytes - CellsStart - FragmentedBytes);
@@ -203,25 +206,25 @@ internal readonly unsafe struct NodePage(byte* start)
         int prefixLength = PrefixLength;
         if (prefixLength > 0)
         {
-            int order = CompareToPrefix(key, prefixLength);
-            if (order != 0)
-                return order < 0 ? Math.Min(low, high) : high;
+            int comparison = CompareToPrefix(key, prefixLength);
+            if (comparison != 0)
+                return comparison < 0 ? Math.Min(low, high) : high;
             key = key[prefixLength..];
         }
-        uint head = Head(key);
+        uint sortPrefix = SortPrefix(key);
         uint* slots = (uint*)(start + HeaderBytes);
         while (low < high)
         {
             int middle = (low + high) >>> 1;
             uint other = slots[middle * 2];
-            int order = other == head ? CompareSuffix(middle, key, file) : (other < head ? -1 : 1);
-            if (order < 0)
+            int comparison = other == sortPrefix ? CompareSuffix(middle, key, file) : (other < sortPrefix ? -1 : 1);
+            if (comparison < 0)
             {
                 low = middle + 1;
                 continue;
             }
             high = middle;
-            if (order == 0)
+            if (comparison == 0)
             {
                 found = true;
                 return middle;
@@ -240,8 +243,8 @@ internal readonly unsafe struct NodePage(byte* start)
     private int CompareToPrefix(ReadOnlySpan<byte> key, int prefixLength)
     {
         int shared = Math.Min(key.Length, prefixLength);
-        int order = key[..shared].SequenceCompareTo(new ReadOnlySpan<byte>(start + PrefixOffset, shared));
-        return order != 0 ? order : (key.Length < prefixLength ? -1 : 0);
+        int comparison = key[..shared].SequenceCompareTo(new ReadOnlySpan<byte>(start + PrefixOffset, shared));
+        return comparison != 0 ? comparison : (key.Length < prefixLength ? -1 : 0);
     }
 
     // Compares a stored key with the search key, both without the prefix.
@@ -252,28 +255,28 @@ internal readonly unsafe struct NodePage(byte* start)
     {
         ReadOnlySpan<byte> suffix = Suffix(index);
         int shared = Math.Min(suffix.Length, key.Length);
-        int order = suffix[..shared].SequenceCompareTo(key[..shared]);
-        if (order != 0 || key.Length <= suffix.Length)
-            return order != 0 ? order : 1;
-        var run = new byte[KeyRun(index).Length];
-        file.ReadRun(KeyRun(index), run);
-        return run.AsSpan().SequenceCompareTo(key[shared..]);
+        int comparison = suffix[..shared].SequenceCompareTo(key[..shared]);
+        if (comparison != 0 || key.Length <= suffix.Length)
+            return comparison != 0 ? comparison : 1;
+        var overflow = new byte[GetKeyOverflow(index).Length];
+        file.ReadOverflow(GetKeyOverflow(index), overflow);
+        return overflow.AsSpan().SequenceCompareTo(key[shared..]);
     }
 
     /// <summary>The first four bytes as a number that sorts like them.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static uint Head(ReadOnlySpan<byte> suffix)
+    public static uint SortPrefix(ReadOnlySpan<byte> suffix)
     {
         if (suffix.Length >= 4)
             return BinaryPrimitives.ReadUInt32BigEndian(suffix);
-        uint head = 0;
+        uint sortPrefix = 0;
         for (int i = 0; i < suffix.Length; i++)
-            head |= (uint)suffix[i] << (24 - 8 * i);
-        return head;
+            sortPrefix |= (uint)suffix[i] << (24 - 8 * i);
+        return sortPrefix;
     }
 
     /// <summary>Prefetches the header and the first slots into the CPU cache.</summary>
-    public void PrefetchHead()
+    public void PrefetchHeader()
     {
         if (!Sse.IsSupported)
             return;
@@ -334,9 +337,9 @@ internal readonly unsafe struct NodePage(byte* start)
     public void SetSlot(int index, ReadOnlySpan<byte> suffix, bool isLong, int cell)
     {
         byte* slot = Slot(index);
-        *(uint*)slot = Head(suffix);
+        *(uint*)slot = SortPrefix(suffix);
         *(ushort*)(slot + 4) = (ushort)cell;
-        *(ushort*)(slot + 6) = (ushort)(suffix.Length | (isLong ? LongFlag : 0));
+        *(ushort*)(slot + 6) = (ushort)(suffix.Length | (isLong ? LongKeyFlag : 0));
     }
 
     /// <summary>Removes a slot. Its cell's space is unusable until the page is rebuilt.</summary>
@@ -349,7 +352,7 @@ internal readonly unsafe struct NodePage(byte* start)
         Count--;
         if (!IsLeaf && index == 0 && Count > 0)
         {
-            FragmentedBytes += StoredLength(0);
+            FragmentedBytes += StoredKeyLength(0);
             SetSlot(0, default, false, CellOffset(0));
         }
     }
@@ -369,9 +372,10 @@ internal readonly unsafe struct NodePage(byte* start)
             int cell = CellOffset(i);
             if (cell < slotsEnd || cell + CellHeaderBytes > pageSizeBytes || cell + CellLength(i) > pageSizeBytes)
                 return $"page {number} has an out-of-bounds cell at slot {i}";
-            if (IsLongKey(i) && (SuffixLength(i) < LongSuffixBytesMin || KeyRun(i).Length is < 1 or > RunReference.KeyBytesMax))
+            if (IsLongKey(i) && (SuffixLength(i) < LongKeySuffixBytesMin || GetKeyOverflow(i).Length is < 1 or > OverflowReference.KeyBytesMax))
                 return $"page {number} has a long key at slot {i} with an invalid length";
-            if (IsLeaf && (ValueInfo(i) & RunFlag) != 0 && (Value(i).Length < RunReference.Bytes || !Reference(i).IsValid(pageSizeBytes)))
+            if (IsLeaf && (ValueLengthAndFlag(i) & OverflowFlag) != 0
+                && (Value(i).Length < OverflowReference.Bytes || !GetValueReference(i).IsValid(pageSizeBytes)))
                 return $"page {number} has an invalid reference to a value at slot {i}";
         }
         return null;

@@ -40,7 +40,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public void Read(uint page, uint checksum, Span<byte> destination)
     {
         ReadUnchecked(OffsetOf(page), destination);
-        Check(page, checksum, destination);
+        VerifyChecksum(page, checksum, destination);
     }
 
     /// <summary>
@@ -64,17 +64,17 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     /// <summary>Verifies the bytes that were read from a page.</summary>
     /// <inheritdoc cref="Read" path="/exception"/>
-    public void Check(uint page, uint checksum, ReadOnlySpan<byte> bytes)
+    public void VerifyChecksum(uint page, uint checksum, ReadOnlySpan<byte> bytes)
     {
         if (!Matches(checksum, bytes))
-            throw WrongChecksum(page);
+            throw ReportChecksumMismatch(page);
     }
 
     /// <summary>Reads a run and checks it; returns its length.</summary>
-    public int ReadRun(RunReference run, Span<byte> destination)
+    public int ReadOverflow(OverflowReference overflow, Span<byte> destination)
     {
-        Read(run.Page, run.Checksum, destination[..(int)run.Length]);
-        return (int)run.Length;
+        Read(overflow.Page, overflow.Checksum, destination[..(int)overflow.Length]);
+        return (int)overflow.Length;
     }
 
     /// <summary>Reads bytes without verifying them. Bytes past the end of the file read as zero.</summary>
@@ -99,7 +99,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <summary>
     /// Writes an overflow run, padded with zeros to a whole page. A partial block write would make the system read the block first.
     /// </summary>
-    public void WriteRun(uint page, ReadOnlySpan<byte> value)
+    public void WriteOverflow(uint page, ReadOnlySpan<byte> value)
     {
         int fullPageBytes = value.Length / pageSizeBytes * pageSizeBytes;
         int directBytes = fullPageBytes == value.Length || fullPageBytes >= PaddedBytesMax ? fullPageBytes : 0;
@@ -110,7 +110,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
             if (directBytes == value.Length)
                 return;
             int length = fullPageBytes - directBytes + pageSizeBytes;
-            Span<byte> padded = Scratch.Reserve(ref _padded, length).AsSpan(0, length);
+            Span<byte> padded = ScratchBuffer.Reserve(ref _padded, length).AsSpan(0, length);
             value[directBytes..].CopyTo(padded);
             padded[(value.Length - directBytes)..].Clear();
             file.Write(OffsetOf(page) + directBytes, padded);
@@ -150,11 +150,12 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public void Flush() => file.Flush();
 
     /// <summary>Records damage as <see cref="Damage"/>, and returns the exception for it.</summary>
-    public StorageCorruptException Corrupt(uint page, string reason) => RecordDamage(new StorageCorruptException(file.Name, OffsetOf(page), reason));
+    public StorageCorruptException ReportCorruption(uint page, string reason) =>
+        RecordDamage(new StorageCorruptException(file.Name, OffsetOf(page), reason));
 
-    /// <inheritdoc cref="Corrupt"/>
-    public StorageCorruptException WrongChecksum(uint page) =>
-        Corrupt(page, $"the checksum of page {page} does not match the checksum in its pointer");
+    /// <inheritdoc cref="ReportCorruption"/>
+    public StorageCorruptException ReportChecksumMismatch(uint page) =>
+        ReportCorruption(page, $"the checksum of page {page} does not match the checksum in its pointer");
 
     public void Dispose() => file.Dispose();
 

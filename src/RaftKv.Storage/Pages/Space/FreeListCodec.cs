@@ -21,7 +21,7 @@ internal static class FreeListCodec
             AppendNumber(bytes, 0);
         while (page < free.PageCount)
         {
-            uint end = free.EndOfRun(page);
+            uint end = free.NextDifferentBit(page);
             AppendNumber(bytes, end - page);
             page = end;
         }
@@ -55,7 +55,7 @@ internal static class FreeListCodec
         if (meta.FreeList.IsNone)
             return new PageBitmap(meta.PageCount);
         byte[] list = ReadChain(file, meta.FreeList, meta.PageCount, pages);
-        return TryDecode(list, meta.PageCount) ?? throw file.Corrupt(meta.FreeList.Page, "the free list is inconsistent with the file");
+        return TryDecode(list, meta.PageCount) ?? throw file.ReportCorruption(meta.FreeList.Page, "the free list is inconsistent with the file");
     }
 
     /// <summary>Writes the chain into <paramref name="pages"/>, and returns the pointer to its head, or none if the chain is empty.</summary>
@@ -94,12 +94,12 @@ internal static class FreeListCodec
         while (!head.IsNone)
         {
             if (head.Page >= pageCount || pages.Count >= pageCount)
-                throw file.Corrupt(head.Page, "the free list points outside the file");
+                throw file.ReportCorruption(head.Page, "the free list points outside the file");
             file.Read(head.Page, head.Checksum, page);
             int length = BinaryPrimitives.ReadInt32LittleEndian(page.AsSpan(16));
             if (page[4] != Kind || BinaryPrimitives.ReadUInt32LittleEndian(page) != head.Page
                 || length < 0 || length > page.Length - HeaderBytes)
-                throw file.Corrupt(head.Page, $"page {head.Page} is not a free list page");
+                throw file.ReportCorruption(head.Page, $"page {head.Page} is not a free list page");
             payload.AddRange(page.AsSpan(HeaderBytes, length));
             pages.Add(head.Page);
             head = new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(page.AsSpan(8)),

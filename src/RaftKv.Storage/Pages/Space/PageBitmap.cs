@@ -8,12 +8,12 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 internal sealed class PageBitmap
 {
-    private const uint CachedRunLengths = 64;
+    private const uint SearchHintLengthMax = 64;
 
     private ulong[] _words;
-    private uint _lowest;      // no lower page is set
-    private uint[]? _lowestRuns;                // for each run length, where the last search ended
-    private uint _lowestSet = uint.MaxValue;    // the lowest page set since the last search
+    private uint _searchStart;      // no lower page is set
+    private uint[]? _searchStartByLength;                // for each run length, where the last search ended
+    private uint _lowestSetSinceSearch = uint.MaxValue;    // the lowest page set since the last search
 
     public PageBitmap(uint pageCount)
     {
@@ -51,15 +51,15 @@ internal sealed class PageBitmap
         for (uint page = pageCount; page < PageCount; page++)
             Clear(page);
         PageCount = pageCount;
-        _lowest = Math.Min(_lowest, pageCount);
+        _searchStart = Math.Min(_searchStart, pageCount);
     }
 
     public void Set(uint page)
     {
         Invariant.Check(page < PageCount && !this[page]);
         _words[page >> 6] |= 1UL << (int)(page & 63);
-        _lowest = Math.Min(_lowest, page);
-        _lowestSet = Math.Min(_lowestSet, page);
+        _searchStart = Math.Min(_searchStart, page);
+        _lowestSetSinceSearch = Math.Min(_lowestSetSinceSearch, page);
         Count++;
     }
 
@@ -71,7 +71,7 @@ internal sealed class PageBitmap
     }
 
     /// <summary>Returns the first later page whose bit differs from a page's bit, or the page count if there is none.</summary>
-    public uint EndOfRun(uint page)
+    public uint NextDifferentBit(uint page)
     {
         ulong fill = this[page] ? ulong.MaxValue : 0;
         uint words = (PageCount + 63) / 64;
@@ -88,24 +88,24 @@ internal sealed class PageBitmap
         if (Count == 0)
             return 0;
         uint words = (PageCount + 63) / 64;
-        for (uint word = _lowest >> 6; word < words; word++)
+        for (uint word = _searchStart >> 6; word < words; word++)
         {
             if (_words[word] == 0)
                 continue;
-            _lowest = word * 64 + (uint)BitOperations.TrailingZeroCount(_words[word]);
-            Clear(_lowest);
-            return _lowest;
+            _searchStart = word * 64 + (uint)BitOperations.TrailingZeroCount(_words[word]);
+            Clear(_searchStart);
+            return _searchStart;
         }
         throw new InvariantViolationException("The page bitmap is inconsistent: its count differs from the number of bits that are set.");
     }
 
     /// <summary>Clears the first run of set bits that ends below page <paramref name="before"/>. Returns its first page, or 0 for none.</summary>
-    public uint TakeRun(uint length, uint before)
+    public uint TakeContiguous(uint length, uint before)
     {
         if (Count < length)
             return 0;
         uint end = Math.Min(before, PageCount);
-        uint start = FindRun(length, end);
+        uint start = FindContiguous(length, end);
         if ((long)start + length > end)
             return 0;
         for (uint page = start; page < start + length; page++)
@@ -114,22 +114,25 @@ internal sealed class PageBitmap
     }
 
     // Finds a run of free pages, starting where the last search for this length ended. Otherwise each large value would scan all gaps in the file.
-    private uint FindRun(uint length, uint end)
+    private uint FindContiguous(uint length, uint end)
     {
-        _lowestRuns ??= new uint[CachedRunLengths + 1];
-        for (uint runLength = 1; _lowestSet != uint.MaxValue && runLength <= CachedRunLengths; runLength++)
-            _lowestRuns[runLength] = Math.Min(_lowestRuns[runLength], _lowestSet - Math.Min(_lowestSet, runLength));
-        _lowestSet = uint.MaxValue;
-        uint page = _lowestRuns[Math.Min(length, CachedRunLengths)];
+        _searchStartByLength ??= new uint[SearchHintLengthMax + 1];
+        for (uint runLength = 1; _lowestSetSinceSearch != uint.MaxValue && runLength <= SearchHintLengthMax; runLength++)
+        {
+            _searchStartByLength[runLength] = Math.Min(
+                _searchStartByLength[runLength], _lowestSetSinceSearch - Math.Min(_lowestSetSinceSearch, runLength));
+        }
+        _lowestSetSinceSearch = uint.MaxValue;
+        uint page = _searchStartByLength[Math.Min(length, SearchHintLengthMax)];
         while (page < end)
         {
-            uint next = EndOfRun(page);
+            uint next = NextDifferentBit(page);
             if (this[page] && next - page >= length)
                 break;
             page = next;
         }
-        if (length <= CachedRunLengths)
-            _lowestRuns[length] = page;
+        if (length <= SearchHintLengthMax)
+            _searchStartByLength[length] = page;
         return page;
     }
 }

@@ -8,20 +8,20 @@ namespace RaftKv.Storage.Pages;
 /// <remarks>
 /// Every page is exactly one of: reachable from the working root, free, or waiting. A freed page waits for the readers that began before it was
 /// freed. If a checkpoint contains the page, the page is then evicted from memory. It also waits for the next durable checkpoint, and for any backup
-/// of the last checkpoint. A young page, which was created and freed during a reader's lifetime, does not wait for that reader. Otherwise the file
-/// would grow by everything that is written during a backup. If a checkpoint contains a young page, the page first waits for the next durable
-/// checkpoint.
+/// of the last checkpoint. A short-lived page, which was created and freed during a reader's lifetime, does not wait for that reader. Otherwise the
+/// file would grow by everything that is written during a backup. If a checkpoint contains a short-lived page, the page first waits for the next
+/// durable checkpoint.
 /// </remarks>
 internal sealed class PageFreeList
 {
     /// <summary>The age in transactions at which a reader counts as long-running.</summary>
-    public const int YoungTransactions = 64;
+    public const int LongReaderAgeTransactions = 64;
 
     private readonly PageBitmap _free;
-    private readonly Queue<FreedPages> _afterReaders = new();
-    private readonly Queue<FreedPages> _afterCheckpoint = new();
-    private readonly Queue<(FreedPages Pages, long Created)> _young = new();
-    private readonly Queue<(FreedPages Pages, long Created)> _youngInCheckpoint = new();
+    private readonly Queue<FreedPages> _awaitingReaders = new();
+    private readonly Queue<FreedPages> _awaitingCheckpoint = new();
+    private readonly Queue<(FreedPages Pages, long Created)> _shortLived = new();
+    private readonly Queue<(FreedPages Pages, long Created)> _shortLivedInCheckpoint = new();
     private readonly List<uint> _beingWritten = [];      // unreachable pages with a write in flight
 
     public PageFreeList(uint firstPage, PageBitmap free)
@@ -40,7 +40,7 @@ internal sealed class PageFreeList
     public uint FreeCount => _free.Count;
 
     /// <summary>Pages freed but still reachable by a reader or a checkpoint.</summary>
-    public long WaitingCount { get; private set; }
+    public long PendingFreeCount { get; private set; }
 
     /// <summary>Whether the page can be handed out.</summary>
     public bool IsFree(uint page) => _free[page];
@@ -52,14 +52,14 @@ internal sealed class PageFreeList
     }
 
     /// <summary>Allocates consecutive pages.</summary>
-    public uint TakeRun(uint length)
+    public uint TakeContiguous(uint length)
     {
-        uint page = length == 1 ? _free.TakeOne() : _free.TakeRun(length, PageCount);
+        uint page = length == 1 ? _free.TakeOne() : _free.TakeContiguous(length, PageCount);
         return page != 0 ? page : Extend(length);
     }
 
     /// <summary>Allocates consecutive free pages that end before a page, or returns 0 if there are none. It never grows the file.</summary>
-    public uint TakeRunBefore(uint length, uint before) => _free.TakeRun(length, before);
+    public uint TakeContiguousBefore(uint length, uint before) => _free.TakeContiguous(length, before);
 
     /// <summary>Removes the free pages at the end from the page count.</summary>
     public void TrimTail()
@@ -79,44 +79,46 @@ internal sealed class PageFreeList
     {
         if (pages.Count == 0)
             return;
-        WaitingCount += pages.Count;
-        _afterReaders.Enqueue(new FreedPages(transaction, pages.ToArray(), inCheckpoint));
+        PendingFreeCount += pages.Count;
+        _awaitingReaders.Enqueue(new FreedPages(transaction, pages.ToArray(), inCheckpoint));
     }
 
     /// <summary>Queues freed pages that are younger than all long-running readers.</summary>
     /// <param name="transaction">The committed transaction that freed the pages.</param>
     /// <param name="pages">The pages.</param>
-    /// <param name="createdIn">The transaction that made the oldest of them.</param>
+    /// <param name="creatingTransaction">The transaction that made the oldest of them.</param>
     /// <param name="inCheckpoint">Whether a checkpoint may contain the pages.</param>
-    public void AddYoung(long transaction, List<uint> pages, long createdIn, bool inCheckpoint)
+    public void AddShortLivedPages(long transaction, List<uint> pages, long creatingTransaction, bool inCheckpoint)
     {
         if (pages.Count == 0)
             return;
-        WaitingCount += pages.Count;
-        (inCheckpoint ? _youngInCheckpoint : _young).Enqueue((new FreedPages(transaction, pages.ToArray(), inCheckpoint), createdIn));
+        PendingFreeCount += pages.Count;
+        (inCheckpoint ? _shortLivedInCheckpoint : _shortLived).Enqueue(
+            (new FreedPages(transaction, pages.ToArray(), inCheckpoint), creatingTransaction));
     }
 
-    /// <summary>Frees the young pages that neither a reader nor a checkpoint can reach.</summary>
+    /// <summary>Frees the short-lived pages that neither a reader nor a checkpoint can reach.</summary>
     /// <param name="current">The newest transaction.</param>
     /// <param name="durableTransaction">Transaction of the last durable checkpoint.</param>
     /// <param name="readers">The running readers.</param>
     /// <param name="isBeingWritten">Whether a page has a write in flight. Such a page is freed after the write.</param>
     /// <param name="released">Receives the pages that are free now.</param>
-    public void ReclaimYoung(long current, long durableTransaction, ReaderRegistry readers, Func<uint, bool> isBeingWritten, List<uint> released)
+    public void ReclaimShortLivedPages(
+        long current, long durableTransaction, ReaderRegistry readers, Func<uint, bool> isBeingWritten, List<uint> released)
     {
         // Check the checkpoint before the readers, because a backup of the last checkpoint may begin until the next checkpoint is durable.
-        while (_youngInCheckpoint.TryPeek(out (FreedPages Pages, long Created) oldest) && oldest.Pages.Transaction <= durableTransaction)
-            _young.Enqueue(_youngInCheckpoint.Dequeue());
-        while (_young.TryPeek(out (FreedPages Pages, long Created) young))
+        while (_shortLivedInCheckpoint.TryPeek(out (FreedPages Pages, long Created) oldest) && oldest.Pages.Transaction <= durableTransaction)
+            _shortLived.Enqueue(_shortLivedInCheckpoint.Dequeue());
+        while (_shortLived.TryPeek(out (FreedPages Pages, long Created) shortLived))
         {
             // Subtract 1, because a store check registers its snapshot as one transaction older than its root.
-            if (!readers.HasSnapshotBetween(young.Created - 1, young.Pages.Transaction))
-                Release(young.Pages, isBeingWritten, released);
-            else if (young.Pages.Transaction > current - YoungTransactions)
+            if (!readers.HasSnapshotBetween(shortLived.Created - 1, shortLived.Pages.Transaction))
+                Release(shortLived.Pages, isBeingWritten, released);
+            else if (shortLived.Pages.Transaction > current - LongReaderAgeTransactions)
                 return;
             else
-                _afterReaders.Enqueue(young.Pages);     // the blocking reader has become long-running too
-            _young.Dequeue();
+                _awaitingReaders.Enqueue(shortLived.Pages);     // the blocking reader has become long-running too
+            _shortLived.Dequeue();
         }
     }
 
@@ -134,12 +136,12 @@ internal sealed class PageFreeList
         if (_beingWritten.Count > 0)
             ReleaseWritten(isBeingWritten, released);
         int budget = pagesMax;
-        while (TryDequeue(_afterReaders, oldestSnapshot, ref budget, out FreedPages? freed))
+        while (TryDequeue(_awaitingReaders, oldestSnapshot, ref budget, out FreedPages? freed))
         {
             if (freed.IsInCheckpoint)
             {
                 evictable.AddRange(freed.Pages);
-                _afterCheckpoint.Enqueue(freed);
+                _awaitingCheckpoint.Enqueue(freed);
             }
             else
             {
@@ -148,20 +150,20 @@ internal sealed class PageFreeList
         }
         bool hasMore = budget <= 0;
         budget = pagesMax;
-        while (TryDequeue(_afterCheckpoint, Math.Min(oldestSnapshot, durableTransaction), ref budget, out FreedPages? freed))
+        while (TryDequeue(_awaitingCheckpoint, Math.Min(oldestSnapshot, durableTransaction), ref budget, out FreedPages? freed))
             Release(freed, isBeingWritten, released);
         return hasMore || budget <= 0;
     }
 
     /// <summary>Returns the free pages for a checkpoint of the current root, which are all pages that the root does not reach.</summary>
-    public PageBitmap FreeInCheckpoint()
+    public PageBitmap GetFreePagesForCheckpoint()
     {
         PageBitmap free = _free.Copy();
-        foreach (FreedPages freed in _afterReaders)
+        foreach (FreedPages freed in _awaitingReaders)
             SetAll(free, freed);
-        foreach (FreedPages freed in _afterCheckpoint)
+        foreach (FreedPages freed in _awaitingCheckpoint)
             SetAll(free, freed);
-        foreach ((FreedPages freed, _) in _young.Concat(_youngInCheckpoint))
+        foreach ((FreedPages freed, _) in _shortLived.Concat(_shortLivedInCheckpoint))
             SetAll(free, freed);
         foreach (uint page in _beingWritten)
             free.Set(page);
@@ -209,7 +211,7 @@ internal sealed class PageFreeList
 
     private void Release(uint page, List<uint> released)
     {
-        WaitingCount--;
+        PendingFreeCount--;
         _free.Set(page);
         released.Add(page);
     }

@@ -15,7 +15,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     private readonly object _gate = new();
     private readonly PageFile _file;
     private readonly TreePageCache _cache;
-    private readonly PageStaging _staging;
+    private readonly PageWriteCoalescer _staging;
     private readonly List<uint> _pages = [];     // changed only by the writer, while no batch is in flight
     private Thread? _thread;
     private uint _growthTarget;
@@ -29,7 +29,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     {
         _file = file;
         _cache = cache;
-        _staging = new PageStaging(file, cache.Checksums.MarkWrittenInBackground);
+        _staging = new PageWriteCoalescer(file, cache.Checksums.MarkWrittenInBackground);
     }
 
     /// <summary>The number of batches started. Writer only.</summary>
@@ -111,7 +111,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
         }
         catch (Exception exception)
         {
-            _staging.Drop();
+            _staging.Discard();
             if (exception is not StorageException)
                 _unexpectedError = ExceptionDispatchInfo.Capture(exception);
             return false;
@@ -130,7 +130,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
             Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
             // Skip the seal if the writer changed the page, because the copy may then be torn.
             if (_cache.Dirty.IsBeingWritten(page))
-                _cache.Checksums.Seal(copy);
+                _cache.Checksums.FillChildChecksums(copy);
         }
         _staging.Write();
     }

@@ -9,21 +9,21 @@ internal sealed unsafe class PageSpiller : IDisposable
     private const int PagesMax = 256;
 
     // The size of one writeback of overflow runs. It is small, because a log flush may have to wait for it.
-    private const int RunWriteBackBytes = 256 << 10;
+    private const int OverflowWriteBackBytes = 256 << 10;
 
     private readonly PageFile _file;
     private readonly TreePageCache _cache;
     private readonly BackgroundPageWriter? _background;
     private long _pagesAtLastGrow;      // the file's page count at the last attempt to grow it in the background
-    private readonly PageStaging _staging;
+    private readonly PageWriteCoalescer _staging;
     private readonly List<uint> _pages = [];
     private readonly List<uint> _fullPages = [];
     private readonly List<uint> _batch = [];
     private List<(uint First, uint Last)> _writtenRanges = [];
 
     // The page range of the overflow runs that are only in the system's cache. The next field counts their pages.
-    private (uint First, uint Last) _runs;
-    private long _runPages;
+    private (uint First, uint Last) _overflowRange;
+    private long _overflowPageCount;
 
     /// <summary>Creates a spiller.</summary>
     /// <param name="file">The file.</param>
@@ -34,18 +34,20 @@ internal sealed unsafe class PageSpiller : IDisposable
         _file = file;
         _cache = cache;
         _background = background;
-        _staging = new PageStaging(file, cache.Checksums.MarkSpilled);
+        _staging = new PageWriteCoalescer(file, cache.Checksums.MarkSpilled);
     }
 
     /// <summary>
     /// Queues a page that was filled sequentially and is unlikely to change. Writing it early frees memory for other pages, and shortens the next
     /// checkpoint.
     /// </summary>
-    public void AddFull(uint page) => _fullPages.Add(page);
+    public void AddFullPage(uint page) => _fullPages.Add(page);
 
     /// <summary>Writes some pages if too many are dirty, and writes full pages once enough of them are queued.</summary>
-    /// <param name="checkpointing">The newest transaction in the running checkpoint, which writes its own pages. 0 if none is running.</param>
-    public void SpillIfNeeded(long checkpointing)
+    /// <param name="checkpointTransaction">
+    /// The newest transaction in the running checkpoint, which writes its own pages. 0 if none is running.
+    /// </param>
+    public void SpillIfNeeded(long checkpointTransaction)
     {
         if (_background is { IsBusy: true })
         {
@@ -54,12 +56,12 @@ internal sealed unsafe class PageSpiller : IDisposable
             WaitForWrites();
         }
         // Full pages can wait during a checkpoint, because the device is busy and writes to the file would block.
-        if (_fullPages.Count >= PagesMax && checkpointing == 0)
-            WriteFull();
+        if (_fullPages.Count >= PagesMax && checkpointTransaction == 0)
+            WriteFullPages();
         if (_background is null ? !_cache.Dirty.IsOverLimit : _background.IsBusy || !_cache.Dirty.IsNearLimit)
             return;
         _pages.Clear();
-        _cache.Dirty.TakeSpillable(_pages, PagesMax, checkpointing);
+        _cache.Dirty.TakeSpillable(_pages, PagesMax, checkpointTransaction);
         SortPages();
         // After a failed background write, write synchronously when too many pages are dirty, so that the writer gets the error.
         if (_background is null || (_background.HasFailed && _cache.Dirty.IsOverLimit))
@@ -93,49 +95,49 @@ internal sealed unsafe class PageSpiller : IDisposable
     }
 
     /// <summary>Notes that a large value was written to pages of its own. Writer only.</summary>
-    public void AddRun(uint first, uint pages)
+    public void AddOverflowPages(uint first, uint pages)
     {
         uint last = first + pages - 1;
-        _runs = _runPages == 0 ? (first, last) : (Math.Min(_runs.First, first), Math.Max(_runs.Last, last));
-        _runPages += pages;
+        _overflowRange = _overflowPageCount == 0 ? (first, last) : (Math.Min(_overflowRange.First, first), Math.Max(_overflowRange.Last, last));
+        _overflowPageCount += pages;
     }
 
     /// <summary>
     /// Starts background writeback of large values, a little at a time. Otherwise the checkpoint's flush would write them all at once, and block
     /// every log flush. Writer only.
     /// </summary>
-    /// <param name="checkpointing">As for <see cref="SpillIfNeeded"/>.</param>
+    /// <param name="checkpointTransaction">As for <see cref="SpillIfNeeded"/>.</param>
     /// <remarks>
     /// The kernel reports a failed write only once, so this must not run concurrently with a checkpoint's flush. It does not start during a
     /// checkpoint, and a checkpoint first waits for any writeback that has started.
     /// </remarks>
-    public void WriteBackRuns(long checkpointing)
+    public void WriteBackOverflowPages(long checkpointTransaction)
     {
-        if (_runPages * _file.PageSizeBytes < RunWriteBackBytes || checkpointing != 0 || _background is not { IsBusy: false })
+        if (_overflowPageCount * _file.PageSizeBytes < OverflowWriteBackBytes || checkpointTransaction != 0 || _background is not { IsBusy: false })
             return;
         _pages.Clear();
-        _background.Begin(_pages, writeBackRange: _runs);
-        _runPages = 0;
+        _background.Begin(_pages, writeBackRange: _overflowRange);
+        _overflowPageCount = 0;
     }
 
     /// <summary>
     /// Takes the ranges of the full pages written since the last call. They may be only in the system's cache. The next checkpoint writes them back,
     /// so that the writer never waits for the device.
     /// </summary>
-    public IReadOnlyList<(uint First, uint Last)> TakeWritten()
+    public IReadOnlyList<(uint First, uint Last)> TakeWrittenRanges()
     {
         List<(uint First, uint Last)> written = _writtenRanges;
         _writtenRanges = [];
         return written;
     }
 
-    private void WriteFull()
+    private void WriteFullPages()
     {
         _batch.Clear();
         _batch.AddRange(_fullPages[..PagesMax]);
         _fullPages.RemoveRange(0, PagesMax);
         _pages.Clear();
-        _cache.Dirty.ListDirty(_batch, _pages, checkpointing: 0);
+        _cache.Dirty.ListDirty(_batch, _pages, checkpointTransaction: 0);
         SortPages();
         try
         {
@@ -147,7 +149,7 @@ internal sealed unsafe class PageSpiller : IDisposable
         catch (StorageFullException)
         {
             // The pages stay dirty. The checkpoint that must write them reports the full disk.
-            _staging.Drop();
+            _staging.Discard();
             return;
         }
         if (_pages.Count > 0)
@@ -173,7 +175,7 @@ internal sealed unsafe class PageSpiller : IDisposable
         {
             NodePage copy = _staging.Stage(page);
             Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
-            _cache.Checksums.Seal(copy);
+            _cache.Checksums.FillChildChecksums(copy);
         }
         _staging.Write();
     }

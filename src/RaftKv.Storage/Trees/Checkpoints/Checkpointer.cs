@@ -9,19 +9,19 @@ namespace RaftKv.Storage.Trees;
 /// Published pages never change, so a checkpoint is just another reader, which writes the dirty pages under its root. After a failed flush the disk's
 /// state is unknown, so the store rejects writes and checkpoints until it is reopened.
 /// </remarks>
-internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeShrinker shrinker, MetaPage meta, List<uint> freeListPages)
+internal sealed class Checkpointer(PageManager store, StoreWriteLock writeLock, TreeShrinker shrinker, MetaPage meta, List<uint> freeListPages)
     : IDisposable
 {
     // Work that blocks the writer is split into slices of well under a millisecond. A waiting writer runs between slices.
     private const long BytesTruncatedPerSlice = 1 << 20;
     private const int LeavesPrunedPerSlice = 512;
 
-    // While the store is being written to, the file is truncated only if the excess is more than 1/TruncateShareMin of the size to keep.
-    private const int TruncateShareMin = 8;
+    // While the store is being written to, the file is truncated only if the excess is more than 1/TruncateThresholdDivisor of the size to keep.
+    private const int TruncateThresholdDivisor = 8;
 
     private const int ThrottleMillisecondsMax = 20;
 
-    private readonly SemaphoreSlim _checkpointing = new(1, 1);
+    private readonly SemaphoreSlim _checkpointLock = new(1, 1);
     private readonly TreeCheckpointWriter _checkpointWriter =
         new(store.File, store.Cache, new PageReader(store.Cache, store.Readers, store.Readers.Acquire()));
     private MetaPage _meta = meta;
@@ -32,10 +32,10 @@ internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeS
     private long _bytesToThrottle;
 
     /// <summary>The newest durable checkpoint.</summary>
-    public MetaPage Durable => Volatile.Read(ref _meta);
+    public MetaPage LastCheckpoint => Volatile.Read(ref _meta);
 
     /// <summary>The work that recovery would have to replay after a crash.</summary>
-    public ReplayCost SinceDurable { get; private set; }
+    public ReplayCost PendingReplayCost { get; private set; }
 
     /// <summary>The pages that hold the free list of the newest durable checkpoint.</summary>
     public IReadOnlyList<uint> FreeListPages => _freeListPages;
@@ -43,21 +43,21 @@ internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeS
     /// <summary>Waits for the running checkpoint and the writer, and blocks both until <see cref="Resume"/>.</summary>
     public void Suspend()
     {
-        _checkpointing.Wait();
+        _checkpointLock.Wait();
         writeLock.Enter();
     }
 
     public void Resume()
     {
         writeLock.Leave();
-        _checkpointing.Release();
+        _checkpointLock.Release();
     }
 
     /// <summary>Counts a transaction that was published. Writer only.</summary>
     public void OnCommit(TreeTransaction transaction)
     {
-        SinceDurable += transaction.Cost;
-        _pagesReplaced += transaction.OldPages;
+        PendingReplayCost += transaction.Cost;
+        _pagesReplaced += transaction.CheckpointedPagesTouched;
         _bytesToThrottle += transaction.Cost.InBytes(store.PageSizeBytes);
     }
 
@@ -72,19 +72,19 @@ internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeS
     public void Throttle(long bytesMax)
     {
         bool isBehind = store.CheckpointingTransaction != 0
-            && (SinceDurable - _costInCheckpoint).InBytes(store.PageSizeBytes) > bytesMax + bytesMax / 2;
+            && (PendingReplayCost - _costInCheckpoint).InBytes(store.PageSizeBytes) > bytesMax + bytesMax / 2;
         long milliseconds = isBehind ? Math.Min(_bytesToThrottle * 1000 / bytesMax, ThrottleMillisecondsMax) : 0;
         if (isBehind && milliseconds == 0)
             return;
         _bytesToThrottle = 0;
-        if (milliseconds > 0 && _checkpointing.Wait((int)milliseconds))
-            _checkpointing.Release();
+        if (milliseconds > 0 && _checkpointLock.Wait((int)milliseconds))
+            _checkpointLock.Release();
     }
 
     /// <summary>Makes everything published so far durable.</summary>
     public void Checkpoint()
     {
-        _checkpointing.Wait();
+        _checkpointLock.Wait();
         try
         {
             if (store.Failure is null && !store.IsClosed && store.Current.Transaction == store.DurableTransaction)
@@ -92,11 +92,11 @@ internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeS
                 ReleaseSpace(isUnderLoad: false);    // readers may have blocked this at the last checkpoint
                 return;
             }
-            CheckpointInput frozen = Freeze();
+            CheckpointInput input = CaptureInput();
             try
             {
-                WriteOrReturnPages(frozen);
-                Complete(frozen);
+                WriteOrReturnPages(input);
+                Complete(input);
             }
             catch (Exception exception) when (exception is not (StorageFullException or StorageBusyException))
             {
@@ -107,27 +107,27 @@ internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeS
         finally
         {
             store.CheckpointingTransaction = 0;
-            _checkpointing.Release();
+            _checkpointLock.Release();
         }
     }
 
     public void Dispose() => _checkpointWriter.Dispose();
 
     // Captures the root and its free pages between two transactions, and allocates the pages for the new free list.
-    private CheckpointInput Freeze()
+    private CheckpointInput CaptureInput()
     {
         writeLock.Enter();
         try
         {
             store.ThrowIfUnusable();
-            PageBitmap free = store.FreeList.FreeInCheckpoint();
+            PageBitmap free = store.FreeList.GetFreePagesForCheckpoint();
             foreach (uint page in _freeListPages)
                 free.Set(page);
             // Allocating a page can split a run of the free list, which adds at most two five-byte numbers.
             int capacity = store.PageSizeBytes - FreeListCodec.HeaderBytes;
             int listBytes = FreeListCodec.Encode(free).Length;
             int count = (listBytes + 10 + capacity - 11) / (capacity - 10);
-            store.Space.Ensure((uint)count, fromReserve: true);
+            store.Space.EnsureSpace((uint)count, fromReserve: true);
             var pages = new List<uint>(count);
             while (pages.Count < count)
             {
@@ -137,13 +137,13 @@ internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeS
                     free.Clear(page);
             }
             free.Grow(store.FreeList.PageCount);
-            store.FrozenTransaction = store.Current.Transaction;
-            store.CheckpointingTransaction = store.FrozenTransaction;
-            _costInCheckpoint = SinceDurable;
+            store.LatestCheckpointTransaction = store.Current.Transaction;
+            store.CheckpointingTransaction = store.LatestCheckpointTransaction;
+            _costInCheckpoint = PendingReplayCost;
             _replacedInCheckpoint = _pagesReplaced;
             store.Cache.Dirty.AssignToCheckpoint();
             return new CheckpointInput(
-                store.Current, free, pages, store.FreeList.PageCount, store.Spiller.TakeWritten(), store.Spiller.BatchesStarted);
+                store.Current, free, pages, store.FreeList.PageCount, store.Spiller.TakeWrittenRanges(), store.Spiller.BatchesStarted);
         }
         finally
         {
@@ -151,34 +151,34 @@ internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeS
         }
     }
 
-    private void WriteOrReturnPages(CheckpointInput frozen)
+    private void WriteOrReturnPages(CheckpointInput input)
     {
         try
         {
-            Write(frozen);
+            Write(input);
         }
         catch (StorageException exception) when (exception is StorageFullException or StorageBusyException)
         {
-            ReturnPages(frozen.FreeListPages);
+            ReturnPages(input.FreeListPages);
             throw;
         }
     }
 
-    private void Write(CheckpointInput frozen)
+    private void Write(CheckpointInput input)
     {
-        store.Spiller.WaitFor(frozen.LastBackgroundBatch);     // avoids writing the same pages twice; also see PageSpiller.WriteBackRuns
-        Volatile.Write(ref _meta, _checkpointWriter.Write(frozen, _meta.Sequence + 1));
+        store.Spiller.WaitFor(input.LastBackgroundBatch);     // avoids writing the same pages twice; also see PageSpiller.WriteBackRuns
+        Volatile.Write(ref _meta, _checkpointWriter.Write(input, _meta.Sequence + 1));
     }
 
-    private void Complete(CheckpointInput frozen)
+    private void Complete(CheckpointInput input)
     {
-        writeLock.RunInSlices(() => MarkDurable(frozen));
-        writeLock.RunInSlices(() => store.Cache.Dirty.PruneLeftOver(StorePages.PagesReclaimedPerSlice));
-        uint[] roots = [.. frozen.State.Trees.Select(tree => tree.Root.Page)];
+        writeLock.RunInSlices(() => MarkDurable(input));
+        writeLock.RunInSlices(() => store.Cache.Dirty.PruneCheckpointedPages(PageManager.PagesReclaimedPerSlice));
+        uint[] roots = [.. input.State.Trees.Select(tree => tree.Root.Page)];
         uint leaf = 0;
         writeLock.RunInSlices(() => store.Cache.Checksums.Prune(
-            ref leaf, LeavesPrunedPerSlice, store.Readers.OldestSnapshot(frozen.State.Transaction) >= frozen.State.Transaction, roots));
-        ReleaseSpace(isUnderLoad: store.Current.Transaction > frozen.State.Transaction);
+            ref leaf, LeavesPrunedPerSlice, store.Readers.OldestSnapshot(input.State.Transaction) >= input.State.Transaction, roots));
+        ReleaseSpace(isUnderLoad: store.Current.Transaction > input.State.Transaction);
     }
 
     private void ReleaseSpace(bool isUnderLoad)
@@ -188,20 +188,20 @@ internal sealed class Checkpointer(StorePages store, WriterGate writeLock, TreeS
         // No durable root reaches the free pages at the end, so the file can be truncated. Under load, keep a small excess. Otherwise the next puts
         // would grow the file again, and the writer would wait for the device both times.
         writeLock.RunInSlices(
-            () => store.File.AllocatedPages > store.Space.PagesToKeep + (isUnderLoad ? store.Space.PagesToKeep / TruncateShareMin : 0)
+            () => store.File.AllocatedPages > store.Space.PagesToKeep + (isUnderLoad ? store.Space.PagesToKeep / TruncateThresholdDivisor : 0)
             && store.File.TruncateToward(store.Space.PagesToKeep, BytesTruncatedPerSlice));
     }
 
-    private bool MarkDurable(CheckpointInput frozen)
+    private bool MarkDurable(CheckpointInput input)
     {
-        store.DurableTransaction = frozen.State.Transaction;
+        store.DurableTransaction = input.State.Transaction;
         shrinker.OnCheckpoint(_replacedInCheckpoint, _costInCheckpoint.Bytes);
         _pagesReplaced -= _replacedInCheckpoint;
-        SinceDurable -= _costInCheckpoint;
+        PendingReplayCost -= _costInCheckpoint;
         _costInCheckpoint = default;
         // The old free list's pages wait for one more checkpoint, because a backup may be reading the checkpoint that they belong to.
-        store.FreeList.AddFreed(frozen.State.Transaction + 1, _freeListPages, inCheckpoint: true);
-        _freeListPages = frozen.FreeListPages;
+        store.FreeList.AddFreed(input.State.Transaction + 1, _freeListPages, inCheckpoint: true);
+        _freeListPages = input.FreeListPages;
         return false;
     }
 

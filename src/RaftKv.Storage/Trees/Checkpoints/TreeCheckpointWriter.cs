@@ -16,7 +16,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
     private readonly PageFile _file;
     private readonly TreePageCache _cache;
     private readonly PageReader _reader;
-    private readonly PageStaging _staging;
+    private readonly PageWriteCoalescer _staging;
     private readonly List<List<uint>> _levels = [];
     private readonly List<PagePointer> _children = [];     // a stack of the children of the branches on the current path
 
@@ -25,29 +25,29 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         _file = file;
         _cache = cache;
         _reader = reader;
-        _staging = new PageStaging(file, cache.Checksums.MarkWritten);
+        _staging = new PageWriteCoalescer(file, cache.Checksums.MarkWritten);
     }
 
     /// <summary>Makes a state durable: its pages first, then the meta page that references them.</summary>
-    /// <param name="frozen">The state.</param>
+    /// <param name="input">The state.</param>
     /// <param name="sequence">The checkpoint's number.</param>
-    public MetaPage Write(CheckpointInput frozen, long sequence)
+    public MetaPage Write(CheckpointInput input, long sequence)
     {
         // Write back one range at a time, so that log flushes can run in between.
-        foreach ((uint first, uint last) in frozen.WrittenRanges)
+        foreach ((uint first, uint last) in input.WrittenRanges)
             _file.BeginWriteBack(first, last);
-        TreeRoot[] trees = WriteTrees(frozen.State);
-        PagePointer list = FreeListCodec.WriteChain(_file, FreeListCodec.Encode(frozen.Free), frozen.FreeListPages.ToArray());
+        TreeRoot[] trees = WriteTrees(input.State);
+        PagePointer freeList = FreeListCodec.WriteChain(_file, FreeListCodec.Encode(input.Free), input.FreeListPages.ToArray());
         _file.Flush();
         var meta = new MetaPage
         {
             PageSizeBytes = _file.PageSizeBytes,
             Sequence = sequence,
-            Transaction = frozen.State.Transaction,
-            PageCount = frozen.PageCount,
-            FreeList = list,
+            Transaction = input.State.Transaction,
+            PageCount = input.PageCount,
+            FreeList = freeList,
             Trees = trees,
-            Marks = frozen.State.Marks,
+            MetaFields = input.State.MetaFields,
         };
         StoreFile.WriteMeta(_file.File, meta);
         _file.Flush();
@@ -63,27 +63,27 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         try
         {
             foreach (TreeRoot tree in state.Trees)
-                Collect(tree.Root, -1);
+                CollectDirtyPages(tree.Root, -1);
             foreach (List<uint> level in _levels)
                 WriteLevel(level);
             _reader.Pin();
             var trees = (TreeRoot[])state.Trees.Clone();
             for (int i = 0; i < trees.Length; i++)
-                trees[i] = trees[i] with { Root = Seal(trees[i].Root) };
+                trees[i] = trees[i] with { Root = WithChecksum(trees[i].Root) };
             return trees;
         }
         finally
         {
-            _staging.Drop();    // after an exception, the next checkpoint must not write these pages
+            _staging.Discard();    // after an exception, the next checkpoint must not write these pages
             _reader.Unpin();
         }
     }
 
-    private PagePointer Seal(PagePointer pointer)
+    private PagePointer WithChecksum(PagePointer pointer)
         => pointer.IsNone ? pointer : pointer with { Checksum = _cache.Checksums.ChecksumOf(pointer) };
 
     // Collects the pages to write. A clean page was written after its whole subtree, so the walk stops there. Level -1 means unknown.
-    private void Collect(PagePointer pointer, int level)
+    private void CollectDirtyPages(PagePointer pointer, int level)
     {
         if (pointer.IsNone || !_cache.Checksums.NeedsWriting(pointer.Page))
             return;
@@ -95,7 +95,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
             _levels.Add([]);
         _levels[level].Add(pointer.Page);
         for (int i = first; i < end; i++)
-            Collect(_children[i], level - 1);
+            CollectDirtyPages(_children[i], level - 1);
         _children.RemoveRange(first, end - first);
     }
 
@@ -131,19 +131,19 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         NodePage original;
         do
             original = _reader.Get(new PagePointer(page, 0));
-        while (!_cache.TryMarkDirty(page, original.Start, isChange: false));
+        while (!_cache.TryMarkDirty(page, original.Start, isWriterChange: false));
         Buffer.MemoryCopy(original.Start, copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
-        bool isSealed = true;
+        bool hasChildChecksums = true;
         for (int i = 0; !copy.IsLeaf && i < copy.Count; i++)
         {
             PagePointer child = copy.Child(i);
-            isSealed &= child.Checksum != 0;
-            child = Seal(child);
+            hasChildChecksums &= child.Checksum != 0;
+            child = WithChecksum(child);
             Invariant.Check(child.Checksum != 0);
             copy.SetChild(i, child);
         }
-        if (!isSealed)
-            _cache.Checksums.Reseal(page, copy, _reader.Slot);
+        if (!hasChildChecksums)
+            _cache.Checksums.ReplaceWithChecksummedCopy(page, copy, _reader.Slot);
         // Unpin, because a disk write may follow, and an access must not last that long.
         _reader.Unpin();
     }

@@ -12,7 +12,7 @@ public sealed class BTreeBulkLoad : IDisposable
     private readonly TreeStore _store;
     private readonly TreeTransaction _transaction;
     private readonly TreeBulkLoader _loader;
-    private readonly byte[] _reference = new byte[RunReference.Bytes];
+    private readonly byte[] _reference = new byte[OverflowReference.Bytes];
     private bool _ended;
 
     internal BTreeBulkLoad(TreeStore store)
@@ -47,12 +47,12 @@ public sealed class BTreeBulkLoad : IDisposable
         BTreeStore.CheckLimits(key, value);
         if (Count > 0 && key.SequenceCompareTo(_loader.LastKey) <= 0)
             throw new KeyOrderException(Count);
-        bool isRun = value.Length > TreeLimits.InlineValueBytesMax(_store.PageSizeBytes, key.Length);
+        bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(_store.PageSizeBytes, key.Length);
         try
         {
-            if (isRun)
-                _transaction.WriteRun(value).Write(_reference);
-            _loader.Add(key, isRun ? _reference : value, isRun);
+            if (isOverflow)
+                _transaction.WriteOverflow(value).Write(_reference);
+            _loader.Add(key, isOverflow ? _reference : value, isOverflow);
         }
         catch
         {

@@ -31,7 +31,7 @@ public sealed class BTreeCursor
         {
             NodePage page = Entry(out int index);
             int length = page.KeyLength(index);
-            page.CopyKey(index, _file, Scratch.Reserve(ref _key, length));
+            page.CopyKey(index, _file, ScratchBuffer.Reserve(ref _key, length));
             return _key.AsSpan(0, length);
         }
     }
@@ -43,15 +43,15 @@ public sealed class BTreeCursor
         {
             NodePage page = Entry(out int index);
             ReadOnlySpan<byte> value = page.Value(index);
-            return (page.ValueInfo(index) & NodePage.RunFlag) == 0 ? value : ReadRun(value);
+            return (page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) == 0 ? value : ReadOverflow(value);
         }
     }
 
-    /// <summary>The value as it is stored: when <paramref name="isRun"/>, it ends with a <see cref="RunReference"/>.</summary>
-    internal ReadOnlySpan<byte> GetStoredBytes(out bool isRun)
+    /// <summary>The value as it is stored: when <paramref name="isOverflow"/>, it ends with a <see cref="OverflowReference"/>.</summary>
+    internal ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
     {
         NodePage page = Entry(out int index);
-        isRun = (page.ValueInfo(index) & NodePage.RunFlag) != 0;
+        isOverflow = (page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0;
         return page.Value(index);
     }
 
@@ -104,22 +104,22 @@ public sealed class BTreeCursor
     /// <summary>Moves to the next key. Returns false after the last key.</summary>
     public bool MoveNext()
     {
-        int version = _reader.Version;
+        int version = _reader.PinVersion;
         bool found = _cursor.MoveNext();
-        return _reader.Version == version ? found : EndMove(found);
+        return _reader.PinVersion == version ? found : EndMove(found);
     }
 
     /// <summary>Moves to the previous key. Returns false before the first key.</summary>
     public bool MovePrevious()
     {
-        int version = _reader.Version;
+        int version = _reader.PinVersion;
         bool found = _cursor.MovePrevious();
-        return _reader.Version == version ? found : EndMove(found);
+        return _reader.PinVersion == version ? found : EndMove(found);
     }
 
     private NodePage Entry(out int index)
     {
-        if (_cursor.IsCurrent)
+        if (_cursor.IsLeafPinned)
             return _cursor.Entry(out index);
         if (!_cursor.IsValid)
             throw new InvalidOperationException("The cursor is not positioned on an entry.");
@@ -139,12 +139,12 @@ public sealed class BTreeCursor
         return found;
     }
 
-    private ReadOnlySpan<byte> ReadRun(ReadOnlySpan<byte> reference)
+    private ReadOnlySpan<byte> ReadOverflow(ReadOnlySpan<byte> reference)
     {
-        int length = TreeValue.Length(reference, isRun: true);
+        int length = TreeValueReader.Length(reference, isOverflow: true);
         if (_valueBuffer.Length < length)
             _valueBuffer = new byte[length];
-        _file.ReadRun(RunReference.FromEnd(reference), _valueBuffer);
+        _file.ReadOverflow(OverflowReference.ReadFromEnd(reference), _valueBuffer);
         return _valueBuffer.AsSpan(0, length);
     }
 }

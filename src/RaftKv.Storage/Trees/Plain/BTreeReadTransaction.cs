@@ -28,11 +28,11 @@ public sealed class BTreeReadTransaction : IDisposable
         _reader.Pin();
         try
         {
-            if (!TreeReader.TryGet(_reader, _state.Trees[BTreeStore.Tree].Root, key, out ReadOnlySpan<byte> value, out bool isRun))
+            if (!TreeReader.TryGet(_reader, _state.Trees[BTreeStore.Tree].Root, key, out ReadOnlySpan<byte> value, out bool isOverflow))
                 return false;
-            length = TreeValue.Length(value, isRun);
+            length = TreeValueReader.Length(value, isOverflow);
             if (length <= destination.Length)
-                TreeValue.Copy(_reader, _state.Trees, value, isRun, destination);
+                TreeValueReader.Copy(_reader, _state.Trees, value, isOverflow, destination);
             return true;
         }
         finally

@@ -28,7 +28,7 @@ public sealed class BTreeStore : IDisposable
     public long Count => Trees.Current.Trees[Tree].Count;
 
     /// <summary>The number of bytes put since the last completed checkpoint began.</summary>
-    public long BytesSinceCheckpoint => Trees.SinceDurable.Bytes;
+    public long BytesSinceCheckpoint => Trees.PendingReplayCost.Bytes;
 
     /// <summary>Bytes of the file up to its last used page.</summary>
     public long FileBytes => Trees.File.OffsetOf(Trees.FreeList.PageCount);

@@ -8,7 +8,7 @@ public sealed class BTreeWriteTransaction : IDisposable
 {
     private readonly TreeStore _store;
     private readonly TreeTransaction _transaction;
-    private readonly byte[] _reference = new byte[RunReference.Bytes];
+    private readonly byte[] _reference = new byte[OverflowReference.Bytes];
     private bool _ended;
 
     internal BTreeWriteTransaction(TreeStore store)
@@ -28,12 +28,12 @@ public sealed class BTreeWriteTransaction : IDisposable
         ObjectDisposedException.ThrowIf(_ended, this);
         BTreeStore.CheckLimits(key, value);
         _transaction.BeginChange(usesReserve: false);
-        bool isRun = value.Length > TreeLimits.InlineValueBytesMax(_store.PageSizeBytes, key.Length);
-        if (isRun)
-            _transaction.WriteRun(value).Write(_reference);
+        bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(_store.PageSizeBytes, key.Length);
+        if (isOverflow)
+            _transaction.WriteOverflow(value).Write(_reference);
         _transaction.WrittenBytes += key.Length + value.Length;
-        bool added = _store.Writer.Put(_transaction, BTreeStore.Tree, key, isRun ? _reference : value, isRun);
-        _transaction.FreeValue(_store.Writer.LastValue);
+        bool added = _store.Writer.Put(_transaction, BTreeStore.Tree, key, isOverflow ? _reference : value, isOverflow);
+        _transaction.FreeValue(_store.Writer.LastRemovedValue);
         _transaction.EndChange();
         return added;
     }
@@ -45,7 +45,7 @@ public sealed class BTreeWriteTransaction : IDisposable
         ObjectDisposedException.ThrowIf(_ended, this);
         _transaction.BeginChange(usesReserve: true);
         bool deleted = _store.Writer.Delete(_transaction, BTreeStore.Tree, key);
-        _transaction.FreeValue(_store.Writer.LastValue);
+        _transaction.FreeValue(_store.Writer.LastRemovedValue);
         _transaction.EndChange();
         return deleted;
     }
@@ -61,7 +61,7 @@ public sealed class BTreeWriteTransaction : IDisposable
     {
         ObjectDisposedException.ThrowIf(_ended, this);
         _transaction.BeginChange(usesReserve: true);
-        long deleted = _store.Writer.DeleteRange(_transaction, BTreeStore.Tree, from, to, isOpen: to.IsEmpty);
+        long deleted = _store.Writer.DeleteRange(_transaction, BTreeStore.Tree, from, to, isUnbounded: to.IsEmpty);
         _transaction.EndChange();
         return deleted;
     }

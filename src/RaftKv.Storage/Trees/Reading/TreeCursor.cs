@@ -16,21 +16,21 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private readonly PagePointer[] _pages = new PagePointer[DepthMax];
     private readonly int[] _indexes = new int[DepthMax];
     private NodePage _leaf;
-    private int _version = -1;
+    private int _pinVersion = -1;
     private int _depth;
     private int _index;
     private int _count;
     private bool _hasMoveFailed;      // the last move threw an exception
 
     /// <summary>Whether the addresses found for the current entry are still valid.</summary>
-    public bool IsCurrent => _version == reader.Version;
+    public bool IsLeafPinned => _pinVersion == reader.PinVersion;
 
     /// <summary>Whether the cursor is positioned on an entry.</summary>
     public bool IsValid { get; private set; }
 
     public int KeyLength => Leaf().KeyLength(_index);
 
-    public bool IsRun => (Leaf().ValueInfo(_index) & NodePage.RunFlag) != 0;
+    public bool IsOverflow => (Leaf().ValueLengthAndFlag(_index) & NodePage.OverflowFlag) != 0;
 
     public ReadOnlySpan<byte> Value => Leaf().Value(_index);
 
@@ -41,7 +41,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     public NodePage Entry(out int index)
     {
         index = _index;
-        return _version == reader.Version ? _leaf : Leaf();
+        return _pinVersion == reader.PinVersion ? _leaf : Leaf();
     }
 
     public byte[] CopyKey()
@@ -149,12 +149,12 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     {
         _leaf = leaf;
         _count = leaf.Count;
-        _version = reader.Version;
+        _pinVersion = reader.PinVersion;
     }
 
     private NodePage Leaf()
     {
-        if (_version != reader.Version)
+        if (_pinVersion != reader.PinVersion)
             SetLeaf(reader.Get(_pages[_depth]));
         return _leaf;
     }
@@ -182,7 +182,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     /// <summary>Prefetches the entries after the current entry.</summary>
     public void PrefetchNext()
     {
-        if (!IsValid || !IsCurrent)
+        if (!IsValid || !IsLeafPinned)
             return;
         PrefetchCells(_index);
         if (_depth == 0)

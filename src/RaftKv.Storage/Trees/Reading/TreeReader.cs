@@ -9,12 +9,12 @@ internal static class TreeReader
     /// <param name="reader">A pinned reader.</param>
     /// <param name="root">Root of the tree.</param>
     /// <param name="key">The key.</param>
-    /// <param name="value">The value; when <paramref name="isRun"/>, it ends with a <see cref="RunReference"/>.</param>
-    /// <param name="isRun">Whether part of the value is in an overflow run.</param>
-    public static bool TryGet(PageReader reader, PagePointer root, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isRun)
+    /// <param name="value">The value; when <paramref name="isOverflow"/>, it ends with a <see cref="OverflowReference"/>.</param>
+    /// <param name="isOverflow">Whether part of the value is in an overflow run.</param>
+    public static bool TryGet(PageReader reader, PagePointer root, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
     {
         value = default;
-        isRun = false;
+        isOverflow = false;
         if (root.IsNone)
             return false;
         NodePage page = FindLeaf(reader, root, key);
@@ -22,7 +22,7 @@ internal static class TreeReader
         if (!found)
             return false;
         value = page.Value(index);
-        isRun = (page.ValueInfo(index) & NodePage.RunFlag) != 0;
+        isOverflow = (page.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0;
         return true;
     }
 
@@ -54,7 +54,7 @@ internal static class TreeReader
         {
             int index = page.FindChild(key, reader.File);
             for (int i = 0; i < index; i++)
-                rank += page.ChildCount(i);
+                rank += page.SubtreeEntryCount(i);
             page = GetChild(reader, page, index);
         }
         return rank + page.LowerBound(key, reader.File, out _);

@@ -6,12 +6,12 @@ namespace RaftKv.Storage.Trees;
 internal readonly record struct ReplayCost(long Bytes, long Pages)
 {
     // Measured: reading, checking and copying a page takes about as long as putting a quarter of its bytes in order.
-    private const int PageShare = 4;
+    private const int PageCostDivisor = 4;
 
     public static ReplayCost operator +(ReplayCost left, ReplayCost right) => new(left.Bytes + right.Bytes, left.Pages + right.Pages);
 
     public static ReplayCost operator -(ReplayCost left, ReplayCost right) => new(left.Bytes - right.Bytes, left.Pages - right.Pages);
 
     /// <summary>Returns the total cost, in equivalent bytes of puts.</summary>
-    public long InBytes(int pageSizeBytes) => Bytes + Pages * pageSizeBytes / PageShare;
+    public long InBytes(int pageSizeBytes) => Bytes + Pages * pageSizeBytes / PageCostDivisor;
 }

@@ -7,21 +7,21 @@ namespace RaftKv.Storage.Trees;
 /// rollback frees the created pages.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="basis">The state that the transaction starts from.</param>
+/// <param name="baseState">The state that the transaction starts from.</param>
 /// <param name="pages">Reusable lists that no other transaction is using.</param>
-internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, TransactionPages pages)
+internal sealed unsafe class TreeTransaction(PageManager store, TreeState baseState, TransactionPageLists pages)
 {
-    private long _oldPages;     // checkpointed pages that were replaced, or read for a put
+    private long _checkpointedPagesTouched;     // checkpointed pages that were replaced, or read for a put
     private bool _usesReserve;
     private bool _isChangeIncomplete;
 
     /// <summary>The transaction's number. Each page records the number of the transaction that created it.</summary>
-    public long Number { get; } = basis.Transaction + 1;
+    public long Number { get; } = baseState.Transaction + 1;
 
-    public TreeRoot[] Trees { get; } = (TreeRoot[])basis.Trees.Clone();
+    public TreeRoot[] Trees { get; } = (TreeRoot[])baseState.Trees.Clone();
 
     /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
-    public long[] Marks { get; } = (long[])basis.Marks.Clone();
+    public long[] MetaFields { get; } = (long[])baseState.MetaFields.Clone();
 
     public List<uint> Created => pages.Created;
 
@@ -29,7 +29,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     /// New branches whose child pointers may predate the newest checkpoint, because they were rebuilt or copied from a checkpointed page. Copies of
     /// younger branches need no sealing: their pointers were sealed at an earlier commit, or lead to pages that no checkpoint has written.
     /// </summary>
-    public List<uint> Unsealed => pages.Unsealed;
+    public List<uint> BranchesNeedingChecksums => pages.BranchesNeedingChecksums;
 
     /// <summary>Freed pages that a checkpoint may contain.</summary>
     public List<uint> FreedDurable => pages.FreedDurable;
@@ -38,40 +38,40 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     public List<uint> FreedVolatile => pages.FreedVolatile;
 
     /// <summary>Freed pages that are younger than every long-running reader, and are in no checkpoint.</summary>
-    public List<uint> FreedYoung => pages.FreedYoung;
+    public List<uint> FreedShortLived => pages.FreedShortLived;
 
     /// <summary>Freed pages that are younger than every long-running reader, and that a checkpoint may contain.</summary>
-    public List<uint> FreedYoungDurable => pages.FreedYoungDurable;
+    public List<uint> FreedShortLivedDurable => pages.FreedShortLivedDurable;
 
-    /// <summary>The transaction that made the oldest of <see cref="FreedYoung"/> and <see cref="FreedYoungDurable"/>.</summary>
-    public long YoungCreatedIn { get; private set; } = long.MaxValue;
+    /// <summary>The transaction that made the oldest of <see cref="FreedShortLived"/> and <see cref="FreedShortLivedDurable"/>.</summary>
+    public long OldestShortLivedPageTransaction { get; private set; } = long.MaxValue;
 
     /// <summary>Freed values whose fragments the commit removes. They are freed while another tree is being changed.</summary>
     public List<ValueReference> FreedFragments => pages.FreedFragments;
 
-    public PageReader Reader => store.WriterReader;
+    public PageReader Reader => store.WriterPageReader;
 
     /// <summary>Pages that hold large values, as of this transaction.</summary>
-    public long RunPages
+    public long OverflowPageCount
     {
-        get => Marks[MetaPage.RunPagesMark];
-        private set => Marks[MetaPage.RunPagesMark] = value;
+        get => MetaFields[MetaPage.OverflowPagesField];
+        private set => MetaFields[MetaPage.OverflowPagesField] = value;
     }
 
     /// <summary>Whether any cell refers to an overflow run or to fragments.</summary>
-    public bool HasReferences => RunPages > 0 || Trees[MetaPage.FragmentTree].Count > 0;
+    public bool HasOverflowData => OverflowPageCount > 0 || Trees[MetaPage.FragmentTree].Count > 0;
 
     /// <summary>Bytes of keys and values put, for the checkpoint schedule.</summary>
     public long WrittenBytes { get; set; }
 
     /// <summary>The number of checkpointed pages that the transaction replaced, or read for a put.</summary>
-    public long OldPages => _oldPages;
+    public long CheckpointedPagesTouched => _checkpointedPagesTouched;
 
     /// <summary>Whether this is a maintenance transaction that frees space. A replay does not repeat it.</summary>
     public bool IsMaintenance { get; set; }
 
     /// <summary>The cost of replaying the transaction.</summary>
-    public ReplayCost Cost => IsMaintenance ? default : new ReplayCost(WrittenBytes, _oldPages);
+    public ReplayCost Cost => IsMaintenance ? default : new ReplayCost(WrittenBytes, _checkpointedPagesTouched);
 
     /// <summary>Begins a change. Pages found during it stay at their addresses until <see cref="EndChange"/>.</summary>
     /// <param name="usesReserve">Whether the change may use the space reserved for deletions.</param>
@@ -110,7 +110,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
 
     private uint TakePage()
     {
-        store.Space.Ensure(1, _usesReserve);
+        store.Space.EnsureSpace(1, _usesReserve);
         uint page = store.FreeList.Take();
         Created.Add(page);
         return page;
@@ -141,17 +141,17 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         if (page.Transaction == Number)
         {
             if (cached == null)
-                store.Cache.Link(pointer.Page, page.Start);
+                store.Cache.PublishFrame(pointer.Page, page.Start);
             return MarkDirty(pointer);
         }
         uint old = pointer.Page;
-        long createdIn = page.Transaction;
+        long creatingTransaction = page.Transaction;
         NodePage copy = cached != null ? Copy(page, out pointer) : Adopt(page, out pointer);
         copy.Number = pointer.Page;
         copy.Transaction = Number;
-        if (!copy.IsLeaf && createdIn <= store.FrozenTransaction)
-            Unsealed.Add(pointer.Page);
-        Free(old, createdIn);
+        if (!copy.IsLeaf && creatingTransaction <= store.LatestCheckpointTransaction)
+            BranchesNeedingChecksums.Add(pointer.Page);
+        Free(old, creatingTransaction);
         return copy;
     }
 
@@ -162,7 +162,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         return copy;
     }
 
-    private NodePage Adopt(NodePage read, out PagePointer pointer)
+    private NodePage Adopt(NodePage loadedPage, out PagePointer pointer)
     {
         try
         {
@@ -170,11 +170,11 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         }
         catch
         {
-            store.Cache.Drop(read.Start);
+            store.Cache.FreeFrame(loadedPage.Start);
             throw;
         }
-        store.Cache.Adopt(pointer.Page, read.Start);
-        return read;
+        store.Cache.AdoptFrame(pointer.Page, loadedPage.Start);
+        return loadedPage;
     }
 
     // Marks one of this transaction's pages as dirty before it is changed, and reloads it if it was spilled.
@@ -183,99 +183,99 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         NodePage page;
         do
             page = Reader.Get(pointer);
-        while (!store.Cache.TryMarkDirty(pointer.Page, page.Start, isChange: true));
+        while (!store.Cache.TryMarkDirty(pointer.Page, page.Start, isWriterChange: true));
         return page;
     }
 
     /// <summary>Spills pages if necessary. Call it only between changes, so that no half-changed page is written.</summary>
     public void SpillIfNeeded() => store.SpillIfNeeded();
 
-    /// <summary>Notes a leaf that was filled in order; see <see cref="StorePages.MarkFull"/>.</summary>
+    /// <summary>Notes a leaf that was filled in order; see <see cref="PageManager.MarkFull"/>.</summary>
     public void MarkFull(uint leaf) => store.MarkFull(leaf);
 
     /// <summary>Frees a page.</summary>
     /// <param name="page">Its number.</param>
-    /// <param name="createdIn">The transaction that made it.</param>
-    public void Free(uint page, long createdIn)
+    /// <param name="creatingTransaction">The transaction that made it.</param>
+    public void Free(uint page, long creatingTransaction)
     {
-        bool isInCheckpoint = createdIn <= store.FrozenTransaction;
-        _oldPages += isInCheckpoint ? 1 : 0;
-        if (createdIn - 1 > store.LongReaderSnapshot)
+        bool isInCheckpoint = creatingTransaction <= store.LatestCheckpointTransaction;
+        _checkpointedPagesTouched += isInCheckpoint ? 1 : 0;
+        if (creatingTransaction - 1 > store.LongReaderSnapshot)
         {
-            (isInCheckpoint ? FreedYoungDurable : FreedYoung).Add(page);
-            YoungCreatedIn = Math.Min(YoungCreatedIn, createdIn);
+            (isInCheckpoint ? FreedShortLivedDurable : FreedShortLived).Add(page);
+            OldestShortLivedPageTransaction = Math.Min(OldestShortLivedPageTransaction, creatingTransaction);
             return;
         }
         (isInCheckpoint ? FreedDurable : FreedVolatile).Add(page);
     }
 
     /// <summary>Records that a put read a page without changing it. A replay must read that page again.</summary>
-    public void CountPageRead() => _oldPages++;
+    public void CountPageRead() => _checkpointedPagesTouched++;
 
     /// <summary>Frees a page without reading it. Its age is unknown, so it always waits for a checkpoint.</summary>
-    public void FreeUnread(uint page) => FreedDurable.Add(page);
+    public void FreeWithoutReading(uint page) => FreedDurable.Add(page);
 
     /// <summary>Writes a large value to pages of its own. Nothing points to them yet, so a crash or a rollback loses nothing.</summary>
-    public RunReference WriteRun(ReadOnlySpan<byte> value)
+    public OverflowReference WriteOverflow(ReadOnlySpan<byte> value)
     {
-        var run = new RunReference(0, PageChecksum.Of(value), value.Length);
-        return WriteRun(run with { Page = store.Space.TakeRun(run.PageCount(store.PageSizeBytes), _usesReserve) }, value);
+        var overflow = new OverflowReference(0, PageChecksum.Of(value), value.Length);
+        return WriteOverflow(overflow with { Page = store.Space.AllocateContiguous(overflow.PageCount(store.PageSizeBytes), _usesReserve) }, value);
     }
 
     /// <summary>Moves an overflow run to free space before a page. Returns false if there is no such space.</summary>
-    public bool TryMoveRun(ref RunReference run, uint before)
+    public bool TryMoveOverflow(ref OverflowReference overflow, uint before)
     {
-        uint first = store.FreeList.TakeRunBefore(run.PageCount(store.PageSizeBytes), before);
+        uint first = store.FreeList.TakeContiguousBefore(overflow.PageCount(store.PageSizeBytes), before);
         if (first == 0)
             return false;
-        RunReference moved = run with { Page = first };
-        ReserveRun(moved);
-        var value = new byte[run.Length];
-        store.File.Read(run.Page, run.Checksum, value);
-        store.File.WriteRun(first, value);
-        FreeRun(run);
-        run = moved;
+        OverflowReference moved = overflow with { Page = first };
+        TrackOverflowPages(moved);
+        var value = new byte[overflow.Length];
+        store.File.Read(overflow.Page, overflow.Checksum, value);
+        store.File.WriteOverflow(first, value);
+        FreeOverflow(overflow);
+        overflow = moved;
         return true;
     }
 
-    private RunReference WriteRun(RunReference run, ReadOnlySpan<byte> value)
+    private OverflowReference WriteOverflow(OverflowReference overflow, ReadOnlySpan<byte> value)
     {
-        ReserveRun(run);
-        store.File.WriteRun(run.Page, value);
-        return run;
+        TrackOverflowPages(overflow);
+        store.File.WriteOverflow(overflow.Page, value);
+        return overflow;
     }
 
-    private void ReserveRun(RunReference run)
+    private void TrackOverflowPages(OverflowReference overflow)
     {
-        uint first = run.Page;
-        uint pages = run.PageCount(store.PageSizeBytes);
+        uint first = overflow.Page;
+        uint pages = overflow.PageCount(store.PageSizeBytes);
         for (uint page = first; page < first + pages; page++)
             Created.Add(page);
-        RunPages += pages;
-        store.Spiller.AddRun(first, pages);
+        OverflowPageCount += pages;
+        store.Spiller.AddOverflowPages(first, pages);
     }
 
     /// <summary>Frees a long key's overflow run.</summary>
-    public void FreeKeyRun(NodePage page, int index)
+    public void FreeKeyOverflow(NodePage page, int index)
     {
         if (page.IsLongKey(index))
-            FreeRun(page.KeyRun(index));
+            FreeOverflow(page.GetKeyOverflow(index));
     }
 
     /// <summary>Frees a value that is outside its cell.</summary>
     public void FreeValue(ValueReference value)
     {
-        if (value.IsFragments)
+        if (value.IsFragmented)
             FreedFragments.Add(value);
         else
-            FreeRun(value.Run);
+            FreeOverflow(value.Overflow);
     }
 
-    private void FreeRun(RunReference run)
+    private void FreeOverflow(OverflowReference overflow)
     {
-        uint end = run.Page + run.PageCount(store.PageSizeBytes);
-        for (uint page = run.Page; page < end; page++)
+        uint end = overflow.Page + overflow.PageCount(store.PageSizeBytes);
+        for (uint page = overflow.Page; page < end; page++)
             FreedDurable.Add(page);
-        RunPages -= end - run.Page;
+        OverflowPageCount -= end - overflow.Page;
     }
 }

@@ -2,20 +2,21 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Appends values to the fragment tree and removes them, and keeps its leaves dense. See <see cref="Fragments"/>.</summary>
+/// <summary>Appends values to the fragment tree and removes them, and keeps its leaves dense. See <see cref="ValueFragmentTree"/>.</summary>
 /// <remarks>
 /// A fragment may fill a whole leaf. The usual limit on a cell is not needed here, because no leaf of this tree is ever split in the middle.
 /// </remarks>
-internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer, NodeBuilder builder, NodeSplitter splitter, NodeMerger merger)
+internal sealed unsafe class FragmentWriter(
+    int pageSizeBytes, TreeWriter writer, NodePageBuilder builder, TreeNodeSplitter splitter, TreeNodeMerger merger)
 {
     private const int Tree = MetaPage.FragmentTree;
-    public const int EntryBytes = NodePage.SlotBytes + NodePage.LeafCellBytes + Fragments.KeyBytes;
+    public const int EntryOverheadBytes = NodePage.SlotBytes + NodePage.LeafCellHeaderBytes + ValueFragmentTree.KeyBytes;
 
     // A value is not cut to put less than this into a leaf, because every read of it would need another page.
-    private const int CutBytesMin = 32;
+    private const int SplitFragmentBytesMin = 32;
 
     // This many adjacent leaves are repacked once they fit into one page less. More would leave less free space, and write more pages per removal.
-    private const int RepackedLeaves = NodeSplitter.PagesMax + 1;
+    private const int LeavesPerRepack = TreeNodeSplitter.PagesPerSplitMax + 1;
 
     private readonly TreePath _path = writer.Path;
     private readonly int _leafBytes = pageSizeBytes - NodePage.HeaderBytes;
@@ -25,7 +26,9 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
     public long Append(TreeTransaction transaction, ReadOnlySpan<byte> bytes)
     {
         NodePage leaf = LastLeaf(transaction);
-        long start = leaf.Count == 0 ? 0 : Fragments.PositionOf(leaf, leaf.Count - 1, _path.File) + leaf.Value(leaf.Count - 1).Length + Fragments.Gap;
+        long start = leaf.Count == 0
+            ? 0
+            : ValueFragmentTree.PositionOf(leaf, leaf.Count - 1, _path.File) + leaf.Value(leaf.Count - 1).Length + ValueFragmentTree.GapBetweenValues;
         for (int done = AppendFragment(leaf, start, bytes); done < bytes.Length;)
             done += AppendFragment(LastLeaf(transaction), start + done, bytes[done..]);
         return start;
@@ -34,12 +37,12 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
     /// <summary>Removes the fragments in a range of positions, which must begin and end with whole values.</summary>
     public void Remove(TreeTransaction transaction, long start, long end)
     {
-        Span<byte> key = stackalloc byte[Fragments.KeyBytes];
-        Span<byte> endKey = stackalloc byte[Fragments.KeyBytes];
-        Fragments.WriteKey(key, start);
-        Fragments.WriteKey(endKey, end);
+        Span<byte> key = stackalloc byte[ValueFragmentTree.KeyBytes];
+        Span<byte> endKey = stackalloc byte[ValueFragmentTree.KeyBytes];
+        ValueFragmentTree.WriteKey(key, start);
+        ValueFragmentTree.WriteKey(endKey, end);
         transaction.Reader.Pin();
-        writer.DeleteRange(transaction, Tree, key, endKey, isOpen: false);
+        writer.DeleteRange(transaction, Tree, key, endKey, isUnbounded: false);
         if (transaction.Trees[Tree].Root.IsNone)
             return;
         writer.FindLeaf(transaction, Tree, key);
@@ -52,7 +55,7 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
     // The bytes of a leaf's entries without prefix compression. They fit a page whatever prefix its keys have later.
     private int BytesOf(NodePage leaf) => leaf.UsedBytes(pageSizeBytes) - NodePage.HeaderBytes + ((leaf.Count - 1) * leaf.PrefixLength);
 
-    public static bool HasRoom(int freeBytes, int bytes) => freeBytes >= EntryBytes + Math.Min(bytes, CutBytesMin);
+    public static bool HasRoom(int freeBytes, int bytes) => freeBytes >= EntryOverheadBytes + Math.Min(bytes, SplitFragmentBytesMin);
 
     private NodePage LastLeaf(TreeTransaction transaction)
     {
@@ -65,13 +68,13 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
     {
         int freeBytes = _leafBytes - BytesOf(leaf);
         bool isFull = !HasRoom(freeBytes, bytes.Length);
-        int length = Math.Min(bytes.Length, (isFull ? _leafBytes : freeBytes) - EntryBytes);
-        byte* key = stackalloc byte[Fragments.KeyBytes];
-        Fragments.WriteKey(new Span<byte>(key, Fragments.KeyBytes), position);
+        int length = Math.Min(bytes.Length, (isFull ? _leafBytes : freeBytes) - EntryOverheadBytes);
+        byte* key = stackalloc byte[ValueFragmentTree.KeyBytes];
+        ValueFragmentTree.WriteKey(new Span<byte>(key, ValueFragmentTree.KeyBytes), position);
         _path.AdjustCounts(1);
         fixed (byte* at = bytes)
         {
-            NodeEntry entry = NodeEntry.FromBytes(key, Fragments.KeyBytes, null, at, length, length);
+            TreeNodeEntry entry = TreeNodeEntry.FromBytes(key, ValueFragmentTree.KeyBytes, null, at, length, length);
             if (!isFull)
             {
                 splitter.Insert(_path.Depth, leaf.Count, [entry]);
@@ -87,10 +90,10 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
     // Rewrites the leaves around the path's leaf into fewer pages, if they have enough free space.
     private bool TryRepack()
     {
-        if (_path.Depth == 0 || _path.Page(_path.Depth - 1) is not { Count: >= RepackedLeaves } parent)
+        if (_path.Depth == 0 || _path.Page(_path.Depth - 1) is not { Count: >= LeavesPerRepack } parent)
             return false;
-        int first = Math.Clamp(_path.Index(_path.Depth - 1) - 1, 0, parent.Count - RepackedLeaves);
-        Span<NodePage> leaves = stackalloc NodePage[RepackedLeaves];
+        int first = Math.Clamp(_path.Index(_path.Depth - 1) - 1, 0, parent.Count - LeavesPerRepack);
+        Span<NodePage> leaves = stackalloc NodePage[LeavesPerRepack];
         (int bytes, int count) = (0, 0);
         for (int i = 0; i < leaves.Length; i++)
         {
@@ -98,21 +101,22 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
             (bytes, count) = (bytes + BytesOf(leaves[i]), count + leaves[i].Count);
         }
         // Each new page loses some bytes at its end, to a new fragment's header or because a cut would be too short.
-        if (bytes > NodeSplitter.PagesMax * (_leafBytes - EntryBytes - CutBytesMin))
+        if (bytes > TreeNodeSplitter.PagesPerSplitMax * (_leafBytes - EntryOverheadBytes - SplitFragmentBytesMin))
             return false;
-        Span<int> cuts = stackalloc int[NodeSplitter.PagesMax + 1];
-        fixed (byte* buffer = Scratch.Reserve(ref _repacked, NodeSplitter.PagesMax * pageSizeBytes))
+        Span<int> splitPoints = stackalloc int[TreeNodeSplitter.PagesPerSplitMax + 1];
+        fixed (byte* buffer = ScratchBuffer.Reserve(ref _repacked, TreeNodeSplitter.PagesPerSplitMax * pageSizeBytes))
         {
-            int pages = Refragment(leaves, buffer, cuts);
-            _path.AdjustCounts(cuts[pages] - count);
-            splitter.Distribute(_path.Depth, first, RepackedLeaves, builder.Entries.AsSpan(0, cuts[pages]), cuts[..(pages + 1)], fullPages: 0);
+            int pages = Refragment(leaves, buffer, splitPoints);
+            _path.AdjustCounts(splitPoints[pages] - count);
+            splitter.Distribute(
+                _path.Depth, first, LeavesPerRepack, builder.Entries.AsSpan(0, splitPoints[pages]), splitPoints[..(pages + 1)], fullPages: 0);
         }
         return true;
     }
 
     // Copies the leaves' values into a buffer, and lists them in the builder as fragments that fill one page after another. Returns the page count.
     // The cuts are the first entry of each page, followed by the entry count.
-    private int Refragment(ReadOnlySpan<NodePage> leaves, byte* buffer, Span<int> cuts)
+    private int Refragment(ReadOnlySpan<NodePage> leaves, byte* buffer, Span<int> splitPoints)
     {
         (int count, int pages, int freeBytes, long end) = (0, 0, 0, -1);
         byte* key = null;
@@ -120,17 +124,17 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
         {
             for (int i = 0; i < leaf.Count; i++)
             {
-                long position = Fragments.PositionOf(leaf, i, _path.File);
+                long position = ValueFragmentTree.PositionOf(leaf, i, _path.File);
                 for (ReadOnlySpan<byte> bytes = leaf.Value(i); !bytes.IsEmpty;)
                 {
                     if (position != end || freeBytes == 0)
                     {
                         if (!HasRoom(freeBytes, bytes.Length))
-                            (cuts[pages++], freeBytes) = (count, _leafBytes);
+                            (splitPoints[pages++], freeBytes) = (count, _leafBytes);
                         key = buffer;
-                        Fragments.WriteKey(new Span<byte>(key, Fragments.KeyBytes), position);
-                        buffer += Fragments.KeyBytes;
-                        freeBytes -= EntryBytes;
+                        ValueFragmentTree.WriteKey(new Span<byte>(key, ValueFragmentTree.KeyBytes), position);
+                        buffer += ValueFragmentTree.KeyBytes;
+                        freeBytes -= EntryOverheadBytes;
                         count++;
                     }
                     int copied = Math.Min(freeBytes, bytes.Length);
@@ -139,12 +143,13 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
                     buffer += copied;
                     freeBytes -= copied;
                     end = position += copied;
-                    int length = (int)(buffer - key) - Fragments.KeyBytes;
-                    builder.Entries[count - 1] = NodeEntry.FromBytes(key, Fragments.KeyBytes, null, key + Fragments.KeyBytes, length, length);
+                    int length = (int)(buffer - key) - ValueFragmentTree.KeyBytes;
+                    builder.Entries[count - 1] = TreeNodeEntry.FromBytes(
+                        key, ValueFragmentTree.KeyBytes, null, key + ValueFragmentTree.KeyBytes, length, length);
                 }
             }
         }
-        cuts[pages] = count;
+        splitPoints[pages] = count;
         return pages;
     }
 }

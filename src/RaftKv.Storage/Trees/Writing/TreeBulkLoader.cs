@@ -9,56 +9,56 @@ namespace RaftKv.Storage.Trees;
 /// <remarks>It needs memory only for one page per level and for the write buffer, regardless of the load's size.</remarks>
 internal sealed unsafe class TreeBulkLoader : IDisposable
 {
-    private readonly StorePages _store;
+    private readonly PageManager _store;
     private readonly TreeTransaction _transaction;
     private readonly int _tree;
     private readonly int _pageSizeBytes;
-    private readonly NodeBuilder _builder;
-    private readonly List<BulkLevel> _levels = [];
-    private readonly PageStaging _staging;
-    private readonly byte[] _last = new byte[TreeLimits.KeyBytesMax];
-    private int _lastLength;
-    private (byte[] Key, byte[] Run) _leafKey = ([], []);    // the separator between the open leaf and the previous leaf
+    private readonly NodePageBuilder _builder;
+    private readonly List<BulkLoadPageBuffer> _levels = [];
+    private readonly PageWriteCoalescer _staging;
+    private readonly byte[] _lastKey = new byte[TreeLimits.KeyBytesMax];
+    private int _lastKeyLength;
+    private (byte[] Key, byte[] Run) _leafSeparator = ([], []);    // the separator between the open leaf and the previous leaf
     private ClosedPage _lastClosed;
 
-    private readonly record struct ClosedPage(PagePointer Page, long Summary, byte[] Key, byte[] Run);
+    private readonly record struct ClosedPage(PagePointer Page, long Summary, byte[] Key, byte[] KeyOverflow);
 
-    public TreeBulkLoader(StorePages store, TreeTransaction transaction, int tree)
+    public TreeBulkLoader(PageManager store, TreeTransaction transaction, int tree)
     {
         Invariant.Check(transaction.Trees[tree].Root.IsNone);
         _store = store;
         _transaction = transaction;
         _tree = tree;
         _pageSizeBytes = store.PageSizeBytes;
-        _builder = new NodeBuilder(_pageSizeBytes, 1);
-        _staging = new PageStaging(store.File);
+        _builder = new NodePageBuilder(_pageSizeBytes, 1);
+        _staging = new PageWriteCoalescer(store.File);
     }
 
     /// <summary>Entries added so far.</summary>
     public long Count { get; private set; }
 
     /// <summary>The last key added.</summary>
-    public ReadOnlySpan<byte> LastKey => _last.AsSpan(0, _lastLength);
+    public ReadOnlySpan<byte> LastKey => _lastKey.AsSpan(0, _lastKeyLength);
 
     /// <summary>
-    /// Adds an entry whose key is greater than the last key. <paramref name="isRun"/> means that the value ends with a run reference.
+    /// Adds an entry whose key is greater than the last key. <paramref name="isOverflow"/> means that the value ends with a run reference.
     /// <paramref name="beginsLeaf"/> closes the open leaf even if the entry would fit.
     /// </summary>
-    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun, bool beginsLeaf = false)
+    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow, bool beginsLeaf = false)
     {
         Invariant.Check(Count == 0 || key.SequenceCompareTo(LastKey) > 0);
-        Span<byte> reference = stackalloc byte[RunReference.Bytes];
+        Span<byte> reference = stackalloc byte[OverflowReference.Bytes];
         ReadOnlySpan<byte> inline = SplitLongKey(key, ref reference);
-        int info = value.Length | (isRun ? NodePage.RunFlag : 0);
-        BulkLevel leaf = Level(0);
-        if ((beginsLeaf && Count > 0) || !leaf.TryAdd(inline, reference, value, info))
+        int lengthAndFlag = value.Length | (isOverflow ? NodePage.OverflowFlag : 0);
+        BulkLoadPageBuffer leaf = Level(0);
+        if ((beginsLeaf && Count > 0) || !leaf.TryAdd(inline, reference, value, lengthAndFlag))
         {
             Close(0);
             NextLeaf(key);
-            Invariant.Check(leaf.TryAdd(inline, reference, value, info));
+            Invariant.Check(leaf.TryAdd(inline, reference, value, lengthAndFlag));
         }
-        key.CopyTo(_last);
-        _lastLength = key.Length;
+        key.CopyTo(_lastKey);
+        _lastKeyLength = key.Length;
         Count++;
     }
 
@@ -73,7 +73,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
             Close(level);
             root = _lastClosed.Page;
             if (level + 1 < _levels.Count)
-                AddClosed(level);
+                AddClosedPageToParent(level);
         }
         _staging.Write();
         _transaction.Trees[_tree] = new TreeRoot(root, Count);
@@ -87,68 +87,68 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
             reference = default;
             return key;
         }
-        int length = TreeLimits.LongInlineBytes(_pageSizeBytes);
-        _transaction.WriteRun(key[length..]).Write(reference);
+        int length = TreeLimits.LongKeyInlineBytes(_pageSizeBytes);
+        _transaction.WriteOverflow(key[length..]).Write(reference);
         return key[..length];
     }
 
-    private BulkLevel Level(int level)
+    private BulkLoadPageBuffer Level(int level)
     {
         while (_levels.Count <= level)
-            _levels.Add(new BulkLevel(_levels.Count, _pageSizeBytes));
+            _levels.Add(new BulkLoadPageBuffer(_levels.Count, _pageSizeBytes));
         return _levels[level];
     }
 
     // Adds the closed leaf to its branch, and computes the shortest separator for the next leaf.
     private void NextLeaf(ReadOnlySpan<byte> key)
     {
-        AddClosed(0);
-        Span<byte> reference = stackalloc byte[RunReference.Bytes];
-        // As in NodeSplitter, a shortened key could fall inside the last fragment of the closed leaf.
+        AddClosedPageToParent(0);
+        Span<byte> reference = stackalloc byte[OverflowReference.Bytes];
+        // As in TreeNodeSplitter, a shortened key could fall inside the last fragment of the closed leaf.
         ReadOnlySpan<byte> separator = _tree == MetaPage.FragmentTree ? key : key[..(key.CommonPrefixLength(LastKey) + 1)];
         ReadOnlySpan<byte> inline = SplitLongKey(separator, ref reference);
-        _leafKey = (inline.ToArray(), reference.ToArray());
+        _leafSeparator = (inline.ToArray(), reference.ToArray());
     }
 
-    private void AddClosed(int level)
+    private void AddClosedPageToParent(int level)
     {
         ClosedPage added = _lastClosed;
-        byte* payload = stackalloc byte[NodePage.BranchCellBytes];
-        NodeBuilder.WriteChild(payload, added.Page, added.Summary);
-        var child = new ReadOnlySpan<byte>(payload, NodePage.BranchCellBytes);
-        BulkLevel branch = Level(level + 1);
-        if (branch.TryAdd(added.Key, added.Run, child, 0))
+        byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
+        NodePageBuilder.WriteChild(payload, added.Page, added.Summary);
+        var child = new ReadOnlySpan<byte>(payload, NodePage.BranchCellHeaderBytes);
+        BulkLoadPageBuffer branch = Level(level + 1);
+        if (branch.TryAdd(added.Key, added.KeyOverflow, child, 0))
             return;
         Close(level + 1);
-        AddClosed(level + 1);
-        Invariant.Check(branch.TryAdd(added.Key, added.Run, child, 0));
+        AddClosedPageToParent(level + 1);
+        Invariant.Check(branch.TryAdd(added.Key, added.KeyOverflow, child, 0));
     }
 
     private void Close(int level)
     {
-        BulkLevel open = _levels[level];
-        _store.Space.Ensure(1, fromReserve: false);
+        BulkLoadPageBuffer openPage = _levels[level];
+        _store.Space.EnsureSpace(1, fromReserve: false);
         uint page = _store.FreeList.Take();
         _transaction.Created.Add(page);
         NodePage staged = _staging.Stage(page);
-        _builder.Build(staged, open.Entries, page, level, _transaction.Number);
+        _builder.Build(staged, openPage.Entries, page, level, _transaction.Number);
         var pointer = new PagePointer(page, PageChecksum.Of(new ReadOnlySpan<byte>(staged.Start, _pageSizeBytes)));
-        (byte[] key, byte[] run) = level == 0 ? _leafKey : KeyOf(open.First);
-        _lastClosed = new ClosedPage(pointer, staged.Summarize(), key, run);
-        open.Clear();
+        (byte[] key, byte[] overflow) = level == 0 ? _leafSeparator : KeyOf(openPage.First);
+        _lastClosed = new ClosedPage(pointer, staged.Summarize(), key, overflow);
+        openPage.Clear();
     }
 
-    private static (byte[] Key, byte[] Run) KeyOf(in NodeEntry entry)
+    private static (byte[] Key, byte[] Run) KeyOf(in TreeNodeEntry entry)
     {
-        var stored = new byte[entry.StoredLength(0)];
+        var stored = new byte[entry.StoredKeyLength(0)];
         fixed (byte* at = stored)
-            entry.CopyStored(0, at);
+            entry.CopyStoredKey(0, at);
         return (stored[..entry.InlineLength], stored[entry.InlineLength..]);
     }
 
     public void Dispose()
     {
-        foreach (BulkLevel level in _levels)
+        foreach (BulkLoadPageBuffer level in _levels)
             level.Dispose();
         _builder.Dispose();
         _staging.Dispose();

@@ -3,7 +3,7 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>The pages from a tree's root to a leaf, all writable by the current transaction.</summary>
-internal sealed unsafe class TreePath(NodeBuilder builder)
+internal sealed unsafe class TreePath(NodePageBuilder builder)
 {
     private const int DepthMax = 32;
 
@@ -28,12 +28,12 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
     public int Index(int depth) => _indexes[depth];
 
     /// <summary>The number of descents made to change a leaf.</summary>
-    public long Descents { get; private set; }
+    public long DescentCount { get; private set; }
 
     /// <summary>Descends to the leaf whose range contains a key, and copies each page that the transaction does not own yet.</summary>
     public NodePage Descend(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
     {
-        Descents++;
+        DescentCount++;
         Transaction = transaction;
         Tree = tree;
         Depth = 0;
@@ -76,15 +76,15 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
         for (int depth = 0; depth < Depth; depth++)
         {
             NodePage page = Page(depth);
-            page.SetChildCount(_indexes[depth], page.ChildCount(_indexes[depth]) + change);
+            page.SetSubtreeEntryCount(_indexes[depth], page.SubtreeEntryCount(_indexes[depth]) + change);
         }
     }
 
     /// <summary>Records in the branches above a depth that the subtree has an overflow run.</summary>
-    public void MarkHasRun(int depth)
+    public void MarkHasOverflow(int depth)
     {
         for (int above = 0; above < depth; above++)
-            Page(above).SetHasRuns(_indexes[above]);
+            Page(above).SetHasOverflow(_indexes[above]);
     }
 
     /// <summary>Adds a new root with the old root as its only child. All depths increase by one.</summary>
@@ -92,11 +92,11 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
     {
         Invariant.Check(Depth + 1 < DepthMax);
         NodePage old = Page(0);
-        byte* payload = stackalloc byte[NodePage.BranchCellBytes];
-        NodeBuilder.WriteChild(payload, _pages[0], old.Summarize());
+        byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
+        NodePageBuilder.WriteChild(payload, _pages[0], old.Summarize());
         NodePage page = Transaction.NewPage(out PagePointer pointer);
-        NodeEntry onlyChild = NodeEntry.FromBytes(null, 0, null, payload, NodePage.BranchCellBytes, 0);
-        builder.Build(page, new ReadOnlySpan<NodeEntry>(in onlyChild), pointer.Page, old.Level + 1, Transaction.Number);
+        TreeNodeEntry onlyChild = TreeNodeEntry.FromBytes(null, 0, null, payload, NodePage.BranchCellHeaderBytes, 0);
+        builder.Build(page, new ReadOnlySpan<TreeNodeEntry>(in onlyChild), pointer.Page, old.Level + 1, Transaction.Number);
         Root = Root with { Root = pointer };
         Array.Copy(_pages, 0, _pages, 1, Depth + 1);
         Array.Copy(_indexes, 0, _indexes, 1, Depth + 1);

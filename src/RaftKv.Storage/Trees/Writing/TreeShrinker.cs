@@ -10,34 +10,34 @@ namespace RaftKv.Storage.Trees;
 /// A round walks every tree's branches once, and each slice resumes where the last ended. The round moves all pages whose number exceeds the count of
 /// pages in use when it began. Leaves are read only if they may reference overflow runs.
 /// <para>The pages that puts replaced between the last two checkpoints will be reused before the next, so they are not surplus. Otherwise a store
-/// under load would move pages after every checkpoint, and write more for that than for the puts. <see cref="Mvcc.IdleShrinker"/> releases them
+/// under load would move pages after every checkpoint, and write more for that than for the puts. <see cref="Mvcc.IdleFileShrinker"/> releases them
 /// when the load ends.</para>
 /// </remarks>
-internal sealed class TreeShrinker(StorePages store, TreePath path)
+internal sealed class TreeShrinker(PageManager store, TreePath path)
 {
     private const int VisitsPerPageMoved = 64;
-    private const int FreeShare = 16;
+    private const int FreePagesDivisor = 16;
     private const int FreePagesKeptMin = 64;
-    private const int IdleShare = 5;
-    private const int GainMin = 4;
-    private const int FreePagesMin = 32;   // enough to copy one path, so that a move never grows the file
+    private const int IdleFreePagesDivisor = 5;
+    private const int FreedPerRewrittenPageMin = 4;
+    private const int FreePagesForMoveMin = 32;   // enough to copy one path, so that a move never grows the file
 
-    private readonly List<byte[]> _moves = [];
-    private byte[] _position = [];
-    private int _tree;
-    private uint _target;
+    private readonly List<byte[]> _keysToMove = [];
+    private byte[] _resumeKey = [];
+    private int _treeIndex;
+    private uint _targetPageCount;
     private int _movesMax;
     private int _visitsLeft;
-    private long _runPagesLeft;
-    private long _moved;       // pages replaced only to move them, since the last checkpoint
+    private long _overflowPagesLeft;
+    private long _pagesMoved;       // pages replaced only to move them, since the last checkpoint
     private long _pagesCreated;
 
     // The pages that the load replaced between the last two checkpoints. After opening, it is assumed to equal the free page count, so that no pages
     // move during log replay.
-    private long _replacedByLoad = store.FreeList.FreeCount;
+    private long _pagesReplacedByWrites = store.FreeList.FreeCount;
 
     // The pages that the history filled between the last two checkpoints. Compaction frees as many, and the next puts refill them.
-    private long _filledByHistory;
+    private long _pagesFilledByHistory;
 
     /// <summary>Whether more of the file is free than it should keep.</summary>
     public bool IsDue => store.FreeList.FreeCount > FreePagesKept;
@@ -46,15 +46,15 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     /// Whether shrinking can wait until the store is idle: most of the store is large values, and at most half of the file is free. Moving a large
     /// value costs as much as putting it.
     /// </summary>
-    public bool CanWaitForIdle => store.FreeList.FreeCount <= UsedPages && 2 * store.Current.Marks[MetaPage.RunPagesMark] > UsedPages;
+    public bool CanWaitForIdle => store.FreeList.FreeCount <= UsedPages && 2 * store.Current.MetaFields[MetaPage.OverflowPagesField] > UsedPages;
 
     /// <summary>The number of unused pages if it exceeds what an idle store needs, and otherwise 0.</summary>
     public long SurplusPages
     {
         get
         {
-            long unused = store.FreeList.FreeCount + store.FreeList.WaitingCount;
-            return unused > Math.Max(FreePagesKeptMin, UsedPages / IdleShare) ? unused : 0;
+            long unused = store.FreeList.FreeCount + store.FreeList.PendingFreeCount;
+            return unused > Math.Max(FreePagesKeptMin, UsedPages / IdleFreePagesDivisor) ? unused : 0;
         }
     }
 
@@ -62,16 +62,17 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     public long PagesCreated => Volatile.Read(ref _pagesCreated);
 
     private long FreePagesKept
-        => Math.Max(Math.Max(FreePagesKeptMin, store.FreeList.PageCount / FreeShare), PagesForLoad);
+        => Math.Max(Math.Max(FreePagesKeptMin, store.FreeList.PageCount / FreePagesDivisor), PagesReservedForWrites);
 
-    private long PagesForLoad => Math.Min(_replacedByLoad + _replacedByLoad / 2, UsedPages) + Math.Min(_filledByHistory, UsedPages);
+    private long PagesReservedForWrites =>
+        Math.Min(_pagesReplacedByWrites + _pagesReplacedByWrites / 2, UsedPages) + Math.Min(_pagesFilledByHistory, UsedPages);
 
-    private long UsedPages => store.FreeList.PageCount - store.FreeList.FreeCount - store.FreeList.WaitingCount;
+    private long UsedPages => store.FreeList.PageCount - store.FreeList.FreeCount - store.FreeList.PendingFreeCount;
 
     /// <summary>Whether an early checkpoint would free several surplus pages for each page that it writes an extra time.</summary>
     /// <param name="pagesReplaced">The pages that puts and deletions replaced since the last checkpoint.</param>
     public bool IsWorthCheckpoint(long pagesReplaced)
-        => store.FreeList.FreeCount + store.FreeList.WaitingCount - FreePagesKept > GainMin * Math.Min(pagesReplaced, UsedPages);
+        => store.FreeList.FreeCount + store.FreeList.PendingFreeCount - FreePagesKept > FreedPerRewrittenPageMin * Math.Min(pagesReplaced, UsedPages);
 
     /// <summary>Counts a transaction that was published. Writer only.</summary>
     public void OnCommit(TreeTransaction transaction) =>
@@ -81,135 +82,138 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     public void OnCheckpoint(long pagesReplaced, long bytesPut)
     {
         // About half of those bytes are old versions. A load that replaced no pages created no old versions.
-        _filledByHistory = Math.Min(bytesPut / 2 / store.PageSizeBytes, 2 * pagesReplaced);
-        _replacedByLoad = Math.Max(0, pagesReplaced - _moved);
-        _moved = 0;
+        _pagesFilledByHistory = Math.Min(bytesPut / 2 / store.PageSizeBytes, 2 * pagesReplaced);
+        _pagesReplacedByWrites = Math.Max(0, pagesReplaced - _pagesMoved);
+        _pagesMoved = 0;
     }
 
     /// <summary>Moves about <paramref name="pagesMax"/> pages. Returns true if the round is unfinished.</summary>
     public bool Step(TreeTransaction transaction, int pagesMax)
     {
-        if (_tree == 0 && _position.Length == 0)
-            _target = store.FreeList.PageCount - store.FreeList.FreeCount;
+        if (_treeIndex == 0 && _resumeKey.Length == 0)
+            _targetPageCount = store.FreeList.PageCount - store.FreeList.FreeCount;
         // The store may have grown while the round waited for it to become idle.
-        _target = (uint)Math.Max(_target, UsedPages);
-        long replaced = transaction.OldPages;
+        _targetPageCount = (uint)Math.Max(_targetPageCount, UsedPages);
+        long replacedPagesBefore = transaction.CheckpointedPagesTouched;
         transaction.BeginChange(usesReserve: true);
         bool hasMore = Walk(transaction, pagesMax);
         transaction.EndChange();
-        _moved += transaction.OldPages - replaced;
+        _pagesMoved += transaction.CheckpointedPagesTouched - replacedPagesBefore;
         return hasMore;
     }
 
     private bool Walk(TreeTransaction transaction, int pagesMax)
     {
-        _runPagesLeft = pagesMax;
-        for (_visitsLeft = pagesMax * VisitsPerPageMoved; _tree < MetaPage.RootCount; _tree++, _position = [])
+        _overflowPagesLeft = pagesMax;
+        for (_visitsLeft = pagesMax * VisitsPerPageMoved; _treeIndex < MetaPage.RootCount; _treeIndex++, _resumeKey = [])
         {
-            _moves.Clear();
+            _keysToMove.Clear();
             _movesMax = pagesMax;
-            TreeRoot root = transaction.Trees[_tree];
-            bool ended = root.Root.IsNone || Visit(transaction, root.Root, []);
-            foreach (byte[] key in _moves)
+            TreeRoot root = transaction.Trees[_treeIndex];
+            bool isTreeFinished = root.Root.IsNone || Visit(transaction, root.Root, []);
+            foreach (byte[] key in _keysToMove)
             {
-                Move(transaction, key);
-                if (_runPagesLeft > 0)
+                MovePath(transaction, key);
+                if (_overflowPagesLeft > 0)
                     continue;
                 // One leaf's values may be megabytes, and writers wait for this slice. Stop here, and resume at this leaf.
-                _position = key;
+                _resumeKey = key;
                 return true;
             }
-            if (!ended)
+            if (!isTreeFinished)
                 return true;
-            pagesMax -= _moves.Count;
+            pagesMax -= _keysToMove.Count;
         }
-        _tree = 0;
+        _treeIndex = 0;
         return false;
     }
 
     // Collects a key for each path that has a page beyond the target. Returns false if the slice is full, after saving the position to resume from.
-    private bool Visit(TreeTransaction transaction, PagePointer pointer, byte[] low)
+    private bool Visit(TreeTransaction transaction, PagePointer pointer, byte[] lowerBoundKey)
     {
         transaction.Reader.Pin();
         NodePage page = transaction.Reader.Get(pointer);
         if (page.IsLeaf)
         {
-            long pagesToMove = CountRunPagesToMove(page);
-            if (pointer.Page >= _target || pagesToMove > 0)
-                _moves.Add(low);
+            long pagesToMove = CountOverflowPagesToMove(page);
+            if (pointer.Page >= _targetPageCount || pagesToMove > 0)
+                _keysToMove.Add(lowerBoundKey);
             _movesMax = (int)Math.Max(0, _movesMax - pagesToMove);
             return true;
         }
-        for (int i = page.FindChild(_position, store.File); i < page.Count; i++)
+        for (int i = page.FindChild(_resumeKey, store.File); i < page.Count; i++)
         {
             PagePointer child = page.Child(i);
-            byte[] key = i == 0 ? low : page.Key(i, store.File);
-            if (--_visitsLeft < 0 || _moves.Count >= _movesMax)
+            byte[] key = i == 0 ? lowerBoundKey : page.Key(i, store.File);
+            if (--_visitsLeft < 0 || _keysToMove.Count >= _movesMax)
             {
-                _position = key;
+                _resumeKey = key;
                 return false;
             }
             // A branch is copied anyway if any page below it moves.
-            int before = _moves.Count;
-            bool mustRead = page.Level > 1 || (transaction.RunPages > 0 && !page.IsRunFree(i));
+            int moveCountBefore = _keysToMove.Count;
+            bool mustRead = page.Level > 1 || (transaction.OverflowPageCount > 0 && !page.HasNoOverflow(i));
             // Reading a leaf may need disk I/O, so count it like a move.
             _visitsLeft -= mustRead && page.Level == 1 ? VisitsPerPageMoved : 0;
             if (mustRead && !Visit(transaction, child, key))
                 return false;
             if (mustRead)
                 page = transaction.Reader.Get(pointer);     // the recursive call ended the access that found this page
-            bool isBeyondTarget = child.Page >= _target || (page.IsLongKey(i) && IsBeyondTarget(page.KeyRun(i)));
-            if (isBeyondTarget && _moves.Count == before)
-                _moves.Add(key);
+            bool isBeyondTarget = child.Page >= _targetPageCount || (page.IsLongKey(i) && IsBeyondTarget(page.GetKeyOverflow(i)));
+            if (isBeyondTarget && _keysToMove.Count == moveCountBefore)
+                _keysToMove.Add(key);
         }
         return true;
     }
 
-    private long CountRunPagesToMove(NodePage leaf)
+    private long CountOverflowPagesToMove(NodePage leaf)
     {
         long pages = 0;
         for (int i = 0; i < leaf.Count; i++)
         {
             if (leaf.IsLongKey(i))
-                pages += PagesToMove(leaf.KeyRun(i));
-            pages += PagesToMove(leaf.Reference(i).Run);
+                pages += PagesToMove(leaf.GetKeyOverflow(i));
+            pages += PagesToMove(leaf.GetValueReference(i).Overflow);
         }
         return pages;
     }
 
-    private uint PagesToMove(RunReference run) => IsBeyondTarget(run) ? run.PageCount(store.PageSizeBytes) : 0;
+    private uint PagesToMove(OverflowReference overflow) => IsBeyondTarget(overflow) ? overflow.PageCount(store.PageSizeBytes) : 0;
 
-    private bool IsBeyondTarget(RunReference run) => run.Page + run.PageCount(store.PageSizeBytes) > _target;
+    private bool IsBeyondTarget(OverflowReference overflow) => overflow.Page + overflow.PageCount(store.PageSizeBytes) > _targetPageCount;
 
-    private void Move(TreeTransaction transaction, byte[] key)
+    private void MovePath(TreeTransaction transaction, byte[] key)
     {
-        if (store.FreeList.FreeCount < FreePagesMin)
+        if (store.FreeList.FreeCount < FreePagesForMoveMin)
             return;
         transaction.Reader.Pin();
         transaction.SpillIfNeeded();
-        path.Descend(transaction, _tree, key);
-        for (int depth = 0; transaction.RunPages > 0 && depth <= path.Depth; depth++)
-            MoveRuns(transaction, path.Page(depth));
+        path.Descend(transaction, _treeIndex, key);
+        for (int depth = 0; transaction.OverflowPageCount > 0 && depth <= path.Depth; depth++)
+            MoveOverflowPages(transaction, path.Page(depth));
     }
 
-    private void MoveRuns(TreeTransaction transaction, NodePage page)
+    private void MoveOverflowPages(TreeTransaction transaction, NodePage page)
     {
         for (int i = 0; i < page.Count; i++)
         {
-            if (page.IsLongKey(i) && TryMove(transaction, page.KeyRun(i), out RunReference moved))
-                page.SetKeyRun(i, moved);
-            if (page.IsLeaf && TryMove(transaction, page.Reference(i).Run, out moved))
-                page.SetReference(i, ValueReference.ToRun(moved) with { Form = page.Reference(i).Form });
+            if (page.IsLongKey(i) && TryMove(transaction, page.GetKeyOverflow(i), out OverflowReference moved))
+                page.SetKeyOverflow(i, moved);
+            if (page.IsLeaf && TryMove(transaction, page.GetValueReference(i).Overflow, out moved))
+            {
+                page.SetValueReference(
+                    i, ValueReference.ForOverflow(moved) with { FlagAndOriginalLength = page.GetValueReference(i).FlagAndOriginalLength });
+            }
         }
     }
 
-    private bool TryMove(TreeTransaction transaction, RunReference run, out RunReference moved)
+    private bool TryMove(TreeTransaction transaction, OverflowReference overflow, out OverflowReference moved)
     {
-        moved = run;
+        moved = overflow;
         // Accept any earlier gap. The gaps before the target never fit all runs, and one unmoved run would prevent truncation.
-        if (_runPagesLeft <= 0 || !IsBeyondTarget(run) || !transaction.TryMoveRun(ref moved, before: run.Page))
+        if (_overflowPagesLeft <= 0 || !IsBeyondTarget(overflow) || !transaction.TryMoveOverflow(ref moved, before: overflow.Page))
             return false;
-        _runPagesLeft -= run.PageCount(store.PageSizeBytes);
+        _overflowPagesLeft -= overflow.PageCount(store.PageSizeBytes);
         return true;
     }
 }

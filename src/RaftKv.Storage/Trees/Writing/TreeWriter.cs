@@ -9,23 +9,23 @@ namespace RaftKv.Storage.Trees;
 internal sealed unsafe class TreeWriter : IDisposable
 {
     private readonly int _pageSizeBytes;
-    private readonly NodeBuilder _builder;
-    private readonly NodeSplitter _splitter;
-    private readonly SequenceWriter _sequences;
-    private readonly NodeMerger _merger;
-    private readonly RangeDeleter _deleter;
-    private int _index;       // in the leaf at the end of the path
+    private readonly NodePageBuilder _builder;
+    private readonly TreeNodeSplitter _splitter;
+    private readonly SortedEntryInserter _sequenceWriter;
+    private readonly TreeNodeMerger _merger;
+    private readonly TreeRangeDeleter _deleter;
+    private int _cellIndex;       // in the leaf at the end of the path
     private bool _isFound;
 
     public TreeWriter(int pageSizeBytes)
     {
         _pageSizeBytes = pageSizeBytes;
-        _builder = new NodeBuilder(pageSizeBytes, NodeSplitter.PagesMax);
+        _builder = new NodePageBuilder(pageSizeBytes, TreeNodeSplitter.PagesPerSplitMax);
         Path = new TreePath(_builder);
-        _splitter = new NodeSplitter(pageSizeBytes, _builder, Path);
-        _sequences = new SequenceWriter(pageSizeBytes, _builder, Path, _splitter);
-        _merger = new NodeMerger(pageSizeBytes, _builder, Path);
-        _deleter = new RangeDeleter(_builder, Path, _merger);
+        _splitter = new TreeNodeSplitter(pageSizeBytes, _builder, Path);
+        _sequenceWriter = new SortedEntryInserter(pageSizeBytes, _builder, Path, _splitter);
+        _merger = new TreeNodeMerger(pageSizeBytes, _builder, Path);
+        _deleter = new TreeRangeDeleter(_builder, Path, _merger);
         Values = new ValueWriter(pageSizeBytes, new FragmentWriter(pageSizeBytes, this, _builder, _splitter, _merger));
     }
 
@@ -35,49 +35,49 @@ internal sealed unsafe class TreeWriter : IDisposable
     public ValueWriter Values { get; }
 
     /// <summary>The value that the last put replaced or the last delete removed. Its length is 0 if it was inline, or if there was none.</summary>
-    public ValueReference LastValue { get; private set; }
+    public ValueReference LastRemovedValue { get; private set; }
 
     /// <summary>
     /// Stores a value outside any cell, within a change. It may begin a new access, and must not be called between <see cref="Find"/> and
-    /// <see cref="PutFound"/>.
+    /// <see cref="PutAtFoundPosition"/>.
     /// </summary>
     public ValueReference WriteValue(TreeTransaction transaction, ReadOnlySpan<byte> value)
-        => Values.TryPack(transaction, value, out ValueReference packed) ? packed : ValueReference.ToRun(transaction.WriteRun(value));
+        => Values.TryPack(transaction, value, out ValueReference packed) ? packed : ValueReference.ForOverflow(transaction.WriteOverflow(value));
 
-    /// <summary>Puts a key with a value; <paramref name="isRun"/> means that the value ends with a run reference.</summary>
+    /// <summary>Puts a key with a value; <paramref name="isOverflow"/> means that the value ends with a run reference.</summary>
     /// <returns>Whether the key was new.</returns>
-    public bool Put(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun)
+    public bool Put(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow)
     {
-        bool found = Find(transaction, tree, key, out ReadOnlySpan<byte> old, out bool wasRun);
-        LastValue = wasRun ? ValueReference.FromEnd(old) : default;
-        PutFound(key, value, isRun);
+        bool found = Find(transaction, tree, key, out ReadOnlySpan<byte> old, out bool wasOverflow);
+        LastRemovedValue = wasOverflow ? ValueReference.ReadFromEnd(old) : default;
+        PutAtFoundPosition(key, value, isOverflow);
         return !found;
     }
 
-    /// <summary>Looks up a key and makes its leaf writable, in preparation for <see cref="PutFound"/>.</summary>
+    /// <summary>Looks up a key and makes its leaf writable, in preparation for <see cref="PutAtFoundPosition"/>.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="tree">The tree.</param>
     /// <param name="key">The key.</param>
     /// <param name="value">The current value, valid until the next change.</param>
-    /// <param name="isRun">Whether the value ends with a run reference.</param>
+    /// <param name="isOverflow">Whether the value ends with a run reference.</param>
     /// <returns>Whether the key exists.</returns>
-    public bool Find(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isRun)
+    public bool Find(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
     {
         NodePage leaf = FindLeaf(transaction, tree, key);
-        _index = leaf.LowerBound(key, Path.File, out _isFound);
-        value = _isFound ? leaf.Value(_index) : default;
-        isRun = _isFound && (leaf.ValueInfo(_index) & NodePage.RunFlag) != 0;
+        _cellIndex = leaf.LowerBound(key, Path.File, out _isFound);
+        value = _isFound ? leaf.Value(_cellIndex) : default;
+        isOverflow = _isFound && (leaf.ValueLengthAndFlag(_cellIndex) & NodePage.OverflowFlag) != 0;
         return _isFound;
     }
 
     /// <summary>Puts entries whose keys are new, ascend and are short enough for a cell.</summary>
-    public void PutSequence(TreeTransaction transaction, int tree, ReadOnlySpan<NodeEntry> entries)
+    public void PutSequence(TreeTransaction transaction, int tree, ReadOnlySpan<TreeNodeEntry> entries)
     {
         while (!entries.IsEmpty)
         {
             transaction.Reader.Pin();
             FindLeaf(transaction, tree, entries[0].Suffix);
-            entries = entries[_sequences.Put(entries)..];
+            entries = entries[_sequenceWriter.Put(entries)..];
         }
     }
 
@@ -96,25 +96,26 @@ internal sealed unsafe class TreeWriter : IDisposable
     }
 
     /// <summary>Puts a value for the key that <see cref="Find"/> just looked up.</summary>
-    public void PutFound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun)
+    public void PutAtFoundPosition(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow)
     {
         Invariant.Check(value.Length <= TreeLimits.InlineValueBytesMax(_pageSizeBytes, key.Length));
         NodePage leaf = Path.Page(Path.Depth);
-        int info = value.Length | (isRun ? NodePage.RunFlag : 0);
-        if (isRun)
-            Path.MarkHasRun(Path.Depth);
-        if (_isFound && TryOverwrite(leaf, _index, value, info))
+        int valueInfo = value.Length | (isOverflow ? NodePage.OverflowFlag : 0);
+        if (isOverflow)
+            Path.MarkHasOverflow(Path.Depth);
+        if (_isFound && TryOverwrite(leaf, _cellIndex, value, valueInfo))
             return;
-        Span<byte> keyRun = stackalloc byte[RunReference.Bytes];
-        int inlineLength = InlineLength(Path.Transaction, leaf, _index, _isFound, key, keyRun);
+        Span<byte> keyOverflow = stackalloc byte[OverflowReference.Bytes];
+        int inlineLength = PrepareInlineKey(Path.Transaction, leaf, _cellIndex, _isFound, key, keyOverflow);
         if (_isFound)
-            leaf.Remove(_index);
+            leaf.Remove(_cellIndex);
         else
             Path.AdjustCounts(1);
-        fixed (byte* keyAt = key, valueAt = value, runAt = keyRun)
+        fixed (byte* keyPointer = key, valuePointer = value, overflowPointer = keyOverflow)
         {
-            byte* run = inlineLength < key.Length ? runAt : null;
-            _splitter.Insert(Path.Depth, _index, [NodeEntry.FromBytes(keyAt, inlineLength, run, valueAt, value.Length, info)]);
+            byte* overflow = inlineLength < key.Length ? overflowPointer : null;
+            _splitter.Insert(
+                Path.Depth, _cellIndex, [TreeNodeEntry.FromBytes(keyPointer, inlineLength, overflow, valuePointer, value.Length, valueInfo)]);
         }
     }
 
@@ -122,14 +123,14 @@ internal sealed unsafe class TreeWriter : IDisposable
     /// <returns>Whether the key existed.</returns>
     public bool Delete(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
     {
-        LastValue = default;
+        LastRemovedValue = default;
         if (!TreeReader.TryGet(transaction.Reader, transaction.Trees[tree].Root, key, out _, out _))
             return false;
         transaction.SpillIfNeeded();
         NodePage leaf = Path.Descend(transaction, tree, key);
         int index = leaf.LowerBound(key, Path.File, out _);
-        LastValue = leaf.Reference(index);
-        transaction.FreeKeyRun(leaf, index);
+        LastRemovedValue = leaf.GetValueReference(index);
+        transaction.FreeKeyOverflow(leaf, index);
         leaf.Remove(index);
         Path.AdjustCounts(-1);
         _merger.RebalanceFromLeaf();
@@ -141,40 +142,40 @@ internal sealed unsafe class TreeWriter : IDisposable
     /// <param name="tree">The tree.</param>
     /// <param name="from">The inclusive start.</param>
     /// <param name="to">The exclusive end.</param>
-    /// <param name="isOpen">Whether the range has no end.</param>
-    /// <param name="keepsRuns">True if the caller has moved the values' run references elsewhere. If false, the runs are freed.</param>
+    /// <param name="isUnbounded">Whether the range has no end.</param>
+    /// <param name="keepsOverflowPages">True if the caller has moved the values' run references elsewhere. If false, the runs are freed.</param>
     /// <returns>The number of deleted keys.</returns>
-    public long DeleteRange(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isOpen,
-        bool keepsRuns = false)
+    public long DeleteRange(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isUnbounded,
+        bool keepsOverflowPages = false)
     {
         transaction.SpillIfNeeded();
-        return isOpen || from.SequenceCompareTo(to) < 0 ? _deleter.Delete(transaction, tree, from, to, isOpen, keepsRuns) : 0;
+        return isUnbounded || from.SequenceCompareTo(to) < 0 ? _deleter.Delete(transaction, tree, from, to, isUnbounded, keepsOverflowPages) : 0;
     }
 
     // Returns the length of the key's inline part. For a long key, it also provides the reference to its existing or new overflow run.
-    private int InlineLength(TreeTransaction transaction, NodePage leaf, int index, bool found, ReadOnlySpan<byte> key, Span<byte> keyRun)
+    private int PrepareInlineKey(TreeTransaction transaction, NodePage leaf, int index, bool found, ReadOnlySpan<byte> key, Span<byte> keyOverflow)
     {
         if (found && leaf.IsLongKey(index))
         {
-            leaf.KeyRun(index).Write(keyRun);
+            leaf.GetKeyOverflow(index).Write(keyOverflow);
             return leaf.PrefixLength + leaf.SuffixLength(index);
         }
         if (key.Length <= TreeLimits.InlineKeyBytesMax(_pageSizeBytes))
             return key.Length;
-        int length = TreeLimits.LongInlineBytes(_pageSizeBytes);
-        transaction.WriteRun(key[length..]).Write(keyRun);
-        Path.MarkHasRun(Path.Depth);
+        int length = TreeLimits.LongKeyInlineBytes(_pageSizeBytes);
+        transaction.WriteOverflow(key[length..]).Write(keyOverflow);
+        Path.MarkHasOverflow(Path.Depth);
         return length;
     }
 
-    private static bool TryOverwrite(NodePage leaf, int index, ReadOnlySpan<byte> value, int info)
+    private static bool TryOverwrite(NodePage leaf, int index, ReadOnlySpan<byte> value, int valueInfo)
     {
-        int old = leaf.ValueInfo(index) & ~NodePage.RunFlag;
-        if (value.Length > old)
+        int oldLength = leaf.ValueLengthAndFlag(index) & ~NodePage.OverflowFlag;
+        if (value.Length > oldLength)
             return false;
-        int valueOffset = leaf.CellOffset(index) + leaf.CellLength(index) - old;
-        leaf.FragmentedBytes += old - value.Length;
-        *(ushort*)(leaf.Start + leaf.CellOffset(index)) = (ushort)info;
+        int valueOffset = leaf.CellOffset(index) + leaf.CellLength(index) - oldLength;
+        leaf.FragmentedBytes += oldLength - value.Length;
+        *(ushort*)(leaf.Start + leaf.CellOffset(index)) = (ushort)valueInfo;
         value.CopyTo(new Span<byte>(leaf.Start + valueOffset, value.Length));
         return true;
     }

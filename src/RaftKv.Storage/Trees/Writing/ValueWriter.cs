@@ -8,10 +8,10 @@ namespace RaftKv.Storage.Trees;
 internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
 {
     // Compression must save this share of a value. Less is not worth the time that every read spends on it.
-    private const int SavedShareMin = 8;
+    private const int RequiredSavingDivisor = 8;
 
     /// <summary>Receives the fragments instead of the tree writer, while a new store is bulk loaded. Otherwise null.</summary>
-    public FragmentLoader? Loader { get; set; }
+    public FragmentBulkLoader? Loader { get; set; }
 
     /// <summary>
     /// Stores a value compressed, as fragments, or both. Returns false and changes nothing if an uncompressed run suits the value best, or if the
@@ -20,18 +20,18 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
     public bool TryPack(TreeTransaction transaction, ReadOnlySpan<byte> value, out ValueReference packed)
     {
         packed = default;
-        if (MetaPage.VersionOf(transaction.Marks) < MetaPage.PackingVersion || value.Length > ValueReference.CompressedBytesMax)
+        if (MetaPage.VersionOf(transaction.MetaFields) < MetaPage.PackedValuesVersion || value.Length > ValueReference.CompressionInputBytesMax)
             return false;
-        int blockBytesMax = RandomDataDetector.LooksRandom(value) ? 0 : value.Length - (value.Length / SavedShareMin) - 1;
+        int blockBytesMax = RandomDataDetector.LooksRandom(value) ? 0 : value.Length - (value.Length / RequiredSavingDivisor) - 1;
         byte[] buffer = ArrayPool<byte>.Shared.Rent(value.Length);
         try
         {
             int length = blockBytesMax > 0 ? Lz4BlockCodec.Instance.Compress(value, buffer.AsSpan(0, blockBytesMax)) : 0;
             if (length > 0)
-                packed = Write(transaction, buffer.AsSpan(0, length)).CompressedFrom(value.Length);
-            else if (!FillsPages(value.Length))
+                packed = Write(transaction, buffer.AsSpan(0, length)).WithUncompressedLength(value.Length);
+            else if (!NearlyFillsWholePages(value.Length))
                 packed = Write(transaction, value);
-            return !packed.IsPlainRun;
+            return !packed.IsUncompressedOverflow;
         }
         finally
         {
@@ -40,7 +40,7 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
     }
 
     /// <summary>Removes the fragments of the values that a transaction has freed.</summary>
-    public void RemoveFreed(TreeTransaction transaction)
+    public void RemoveFreedFragments(TreeTransaction transaction)
     {
         List<ValueReference> freed = transaction.FreedFragments;
         if (freed.Count == 0)
@@ -51,7 +51,7 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
         {
             // Consecutive values are removed together, which drops their leaves without reading them.
             long end = freed[last].Location + freed[last].StoredLength;
-            if (last + 1 < freed.Count && freed[last + 1].Location == end + Fragments.Gap)
+            if (last + 1 < freed.Count && freed[last + 1].Location == end + ValueFragmentTree.GapBetweenValues)
                 continue;
             fragments.Remove(transaction, freed[first].Location, end);
             first = last + 1;
@@ -60,10 +60,10 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
         transaction.EndChange();
     }
 
-    private ValueReference Write(TreeTransaction transaction, ReadOnlySpan<byte> stored) => FillsPages(stored.Length)
-        ? ValueReference.ToRun(transaction.WriteRun(stored))
-        : ValueReference.ToFragments(Loader?.Append(stored) ?? fragments.Append(transaction, stored), stored.Length);
+    private ValueReference Write(TreeTransaction transaction, ReadOnlySpan<byte> stored) => NearlyFillsWholePages(stored.Length)
+        ? ValueReference.ForOverflow(transaction.WriteOverflow(stored))
+        : ValueReference.ForFragments(Loader?.Append(stored) ?? fragments.Append(transaction, stored), stored.Length);
 
     // Whether a run's last page would waste no more than the headers of fragments and their leaves do, about 3%.
-    private bool FillsPages(int length) => (-length & (pageSizeBytes - 1)) <= length / ValueReference.FragmentPagesMax;
+    private bool NearlyFillsWholePages(int length) => (-length & (pageSizeBytes - 1)) <= length / ValueReference.FragmentPagesMax;
 }

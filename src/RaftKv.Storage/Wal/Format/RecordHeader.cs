@@ -21,26 +21,26 @@ internal readonly record struct RecordHeader
     public const int PayloadBytesMax = 1 << 30;
 
     private const int ChecksumBytes = 4;
-    private const int PreviousOffset = 4;
-    private const int LengthOffset = 8;
+    private const int PreviousChecksumOffset = 4;
+    private const int PayloadLengthOffset = 8;
     private const int PayloadChecksumOffset = 12;
     private const int TypeOffset = 16;
     private const int FlagsOffset = 17;
     private const int KindOffset = 18;
-    private const int ZeroOffset = 19;
-    private const int OffsetInWriteOffset = 20;
+    private const int ZeroByteOffset = 19;
+    private const int OffsetInWriteFieldOffset = 20;
     private const int RawLengthOffset = 24;
-    private const int EntriesOffset = 28;
-    private const int StatesOffset = 32;
+    private const int EntryCounterOffset = 28;
+    private const int StateCounterOffset = 32;
     private const int ReservedOffset = 36;
     private const int GroupOffset = 40;
     private const int IndexOffset = 48;
     private const int TagOffset = 56;
 
-    // Masks for the eight bytes that start at the type field. ZeroBitsMask has the bits that are always zero. TypeField has the type bits, which are
-    // never all zero.
+    // Masks for the eight bytes that start at the type field. ZeroBitsMask has the bits that are always zero. TypeBitsMask has the type bits, which
+    // are never all zero.
     private static readonly ulong ZeroBitsMask = MemoryMarshal.Read<ulong>([0xF0, 0xFC, 0, 0xFF, 0, 0, 0, 0x80]);
-    private static readonly ulong TypeField = MemoryMarshal.Read<ulong>([0x0F, 0, 0, 0, 0, 0, 0, 0]);
+    private static readonly ulong TypeBitsMask = MemoryMarshal.Read<ulong>([0x0F, 0, 0, 0, 0, 0, 0, 0]);
 
     public uint Checksum { get; init; }
 
@@ -48,7 +48,7 @@ internal readonly record struct RecordHeader
     public uint PreviousChecksum { get; init; }
 
     /// <summary>Payload bytes as stored, without padding.</summary>
-    public int Length { get; init; }
+    public int PayloadLength { get; init; }
 
     /// <summary>CRC-32C of the stored payload with its padding.</summary>
     public uint PayloadChecksum { get; init; }
@@ -66,10 +66,10 @@ internal readonly record struct RecordHeader
     public int RawLength { get; init; }
 
     /// <summary>The total number of entries written for the group, including this record, modulo 2^32.</summary>
-    public uint Entries { get; init; }
+    public uint EntryCounter { get; init; }
 
     /// <summary>The total number of states written for the group, including this record, modulo 2^32.</summary>
-    public uint States { get; init; }
+    public uint StateCounter { get; init; }
 
     public long Group { get; init; }
 
@@ -78,7 +78,7 @@ internal readonly record struct RecordHeader
     public long Tag { get; init; }
 
     /// <summary>Bytes of the whole record: header, payload, padding.</summary>
-    public int Size => SizeOf(Length);
+    public int RecordSize => SizeOf(PayloadLength);
 
     public bool EndsBatch => (Flags & RecordFlags.EndOfBatch) != 0;
 
@@ -86,25 +86,25 @@ internal readonly record struct RecordHeader
         Bytes + ((payloadBytes + AlignmentBytes - 1) & -AlignmentBytes);
 
     /// <summary>Reads a header's length field without validating it.</summary>
-    public static int ReadLength(ReadOnlySpan<byte> header) => BinaryPrimitives.ReadInt32LittleEndian(header[LengthOffset..]);
+    public static int ReadPayloadLength(ReadOnlySpan<byte> header) => BinaryPrimitives.ReadInt32LittleEndian(header[PayloadLengthOffset..]);
 
     /// <summary>The salt of a header's checksum.</summary>
     public static uint Salt(uint seed, long offset) => seed ^ (uint)(offset / AlignmentBytes);
 
-    /// <summary>Writes every field but the checksum, which <see cref="Finish"/> adds.</summary>
+    /// <summary>Writes every field but the checksum, which <see cref="WriteChecksum"/> adds.</summary>
     public void Write(Span<byte> header)
     {
-        BinaryPrimitives.WriteUInt32LittleEndian(header[PreviousOffset..], PreviousChecksum);
-        BinaryPrimitives.WriteInt32LittleEndian(header[LengthOffset..], Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(header[PreviousChecksumOffset..], PreviousChecksum);
+        BinaryPrimitives.WriteInt32LittleEndian(header[PayloadLengthOffset..], PayloadLength);
         BinaryPrimitives.WriteUInt32LittleEndian(header[PayloadChecksumOffset..], PayloadChecksum);
         header[TypeOffset] = (byte)Type;
         header[FlagsOffset] = (byte)Flags;
         header[KindOffset] = Kind;
-        header[ZeroOffset] = 0;
-        BinaryPrimitives.WriteInt32LittleEndian(header[OffsetInWriteOffset..], OffsetInWrite);
+        header[ZeroByteOffset] = 0;
+        BinaryPrimitives.WriteInt32LittleEndian(header[OffsetInWriteFieldOffset..], OffsetInWrite);
         BinaryPrimitives.WriteInt32LittleEndian(header[RawLengthOffset..], RawLength);
-        BinaryPrimitives.WriteUInt32LittleEndian(header[EntriesOffset..], Entries);
-        BinaryPrimitives.WriteUInt32LittleEndian(header[StatesOffset..], States);
+        BinaryPrimitives.WriteUInt32LittleEndian(header[EntryCounterOffset..], EntryCounter);
+        BinaryPrimitives.WriteUInt32LittleEndian(header[StateCounterOffset..], StateCounter);
         BinaryPrimitives.WriteInt32LittleEndian(header[ReservedOffset..], 0);
         BinaryPrimitives.WriteInt64LittleEndian(header[GroupOffset..], Group);
         BinaryPrimitives.WriteInt64LittleEndian(header[IndexOffset..], Index);
@@ -112,7 +112,7 @@ internal readonly record struct RecordHeader
     }
 
     /// <summary>Computes and writes the checksum; returns it, as the next record's <see cref="PreviousChecksum"/>.</summary>
-    public static uint Finish(Span<byte> header, uint seed, long offset)
+    public static uint WriteChecksum(Span<byte> header, uint seed, long offset)
     {
         uint checksum = Crc32C.Compute(Salt(seed, offset), header[ChecksumBytes..Bytes]);
         BinaryPrimitives.WriteUInt32LittleEndian(header, checksum);
@@ -123,16 +123,16 @@ internal readonly record struct RecordHeader
     public static RecordHeader Read(ReadOnlySpan<byte> header) => new()
     {
         Checksum = BinaryPrimitives.ReadUInt32LittleEndian(header),
-        PreviousChecksum = BinaryPrimitives.ReadUInt32LittleEndian(header[PreviousOffset..]),
-        Length = BinaryPrimitives.ReadInt32LittleEndian(header[LengthOffset..]),
+        PreviousChecksum = BinaryPrimitives.ReadUInt32LittleEndian(header[PreviousChecksumOffset..]),
+        PayloadLength = BinaryPrimitives.ReadInt32LittleEndian(header[PayloadLengthOffset..]),
         PayloadChecksum = BinaryPrimitives.ReadUInt32LittleEndian(header[PayloadChecksumOffset..]),
         Type = (RecordType)header[TypeOffset],
         Flags = (RecordFlags)header[FlagsOffset],
         Kind = header[KindOffset],
-        OffsetInWrite = BinaryPrimitives.ReadInt32LittleEndian(header[OffsetInWriteOffset..]),
+        OffsetInWrite = BinaryPrimitives.ReadInt32LittleEndian(header[OffsetInWriteFieldOffset..]),
         RawLength = BinaryPrimitives.ReadInt32LittleEndian(header[RawLengthOffset..]),
-        Entries = BinaryPrimitives.ReadUInt32LittleEndian(header[EntriesOffset..]),
-        States = BinaryPrimitives.ReadUInt32LittleEndian(header[StatesOffset..]),
+        EntryCounter = BinaryPrimitives.ReadUInt32LittleEndian(header[EntryCounterOffset..]),
+        StateCounter = BinaryPrimitives.ReadUInt32LittleEndian(header[StateCounterOffset..]),
         Group = BinaryPrimitives.ReadInt64LittleEndian(header[GroupOffset..]),
         Index = BinaryPrimitives.ReadInt64LittleEndian(header[IndexOffset..]),
         Tag = BinaryPrimitives.ReadInt64LittleEndian(header[TagOffset..]),
@@ -143,28 +143,28 @@ internal readonly record struct RecordHeader
     /// returns the first offset that has no room for a whole header.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static int FindCandidate(ReadOnlySpan<byte> bytes)
+    public static int FindPossibleHeader(ReadOnlySpan<byte> bytes)
     {
         ulong zeroBits = ZeroBitsMask;
-        ulong type = TypeField;
-        int at = 0;
-        for (; at + TypeOffset + Vector256<byte>.Count <= bytes.Length; at += Vector256<byte>.Count)
+        ulong type = TypeBitsMask;
+        int offset = 0;
+        for (; offset + TypeOffset + Vector256<byte>.Count <= bytes.Length; offset += Vector256<byte>.Count)
         {
-            Vector256<ulong> fields = Vector256.Create(bytes.Slice(at + TypeOffset, Vector256<byte>.Count)).AsUInt64();
-            Vector256<ulong> isSane = Vector256.Equals(fields & Vector256.Create(zeroBits), Vector256<ulong>.Zero);
-            Vector256<ulong> isNone = Vector256.Equals(fields & Vector256.Create(type), Vector256<ulong>.Zero);
-            if (Vector256.AndNot(isSane, isNone) != Vector256<ulong>.Zero)
+            Vector256<ulong> fields = Vector256.Create(bytes.Slice(offset + TypeOffset, Vector256<byte>.Count)).AsUInt64();
+            Vector256<ulong> hasZeroBitsClear = Vector256.Equals(fields & Vector256.Create(zeroBits), Vector256<ulong>.Zero);
+            Vector256<ulong> hasNoType = Vector256.Equals(fields & Vector256.Create(type), Vector256<ulong>.Zero);
+            if (Vector256.AndNot(hasZeroBitsClear, hasNoType) != Vector256<ulong>.Zero)
                 break;
         }
 
-        for (; at + Bytes <= bytes.Length; at += AlignmentBytes)
+        for (; offset + Bytes <= bytes.Length; offset += AlignmentBytes)
         {
-            ulong fields = MemoryMarshal.Read<ulong>(bytes[(at + TypeOffset)..]);
+            ulong fields = MemoryMarshal.Read<ulong>(bytes[(offset + TypeOffset)..]);
             if ((fields & zeroBits) == 0 && (fields & type) != 0)
                 break;
         }
 
-        return at;
+        return offset;
     }
 
     /// <summary>Reads a header from untrusted bytes. Returns false unless it is valid for this segment and offset.</summary>
@@ -175,13 +175,13 @@ internal readonly record struct RecordHeader
     public static bool TryRead(ReadOnlySpan<byte> header, uint seed, long offset, out RecordHeader result)
     {
         result = default;
-        if (header[TypeOffset] is 0 or > (byte)RecordType.Repair || header[FlagsOffset] > 3 || header[ZeroOffset] != 0)
+        if (header[TypeOffset] is 0 or > (byte)RecordType.Repair || header[FlagsOffset] > 3 || header[ZeroByteOffset] != 0)
             return false;
         if (BinaryPrimitives.ReadUInt32LittleEndian(header) != Crc32C.Compute(Salt(seed, offset), header[ChecksumBytes..Bytes]))
             return false;
         RecordHeader read = Read(header);
-        bool isValid = read.Length is >= 0 and <= PayloadBytesMax && read.RawLength is >= 0 and <= PayloadBytesMax
-            && read.OffsetInWrite >= 0 && read.OffsetInWrite <= offset - SegmentHeader.AreaBytes && read.Index >= 0 && read.Group >= 0;
+        bool isValid = read.PayloadLength is >= 0 and <= PayloadBytesMax && read.RawLength is >= 0 and <= PayloadBytesMax
+            && read.OffsetInWrite >= 0 && read.OffsetInWrite <= offset - SegmentHeader.HeaderAreaBytes && read.Index >= 0 && read.Group >= 0;
         if (isValid)
             result = read;
         return isValid;

@@ -5,20 +5,20 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>A segment file's header, stored twice in its first page. See docs/format.md for the layout.</summary>
-/// <param name="Identity">A random number that all segments of a log share. It detects files from another log.</param>
+/// <param name="LogIdentity">A random number that all segments of a log share. It detects files from another log.</param>
 /// <param name="Sequence">Position among the segments, from 1 without gaps; also the file's name.</param>
 /// <param name="FileBytes">The file's length when it was prepared. A shorter file has been truncated.</param>
-internal readonly record struct SegmentHeader(long Identity, long Sequence, long FileBytes)
+internal readonly record struct SegmentHeader(long LogIdentity, long Sequence, long FileBytes)
 {
     /// <summary>The area before the first record.</summary>
-    public const int AreaBytes = 4096;
+    public const int HeaderAreaBytes = 4096;
 
     public const int Version = 1;
     public const int SecondCopyOffset = 2048;
 
     private const string Suffix = ".wal";
     private const ulong Magic = 0x4C57564B54464152; // "RAFTKVWL"
-    private const int CopyBytes = 64;
+    private const int HeaderCopyBytes = 64;
     private const int VersionOffset = 8;
     private const int IdentityOffset = 16;
     private const int SequenceOffset = 24;
@@ -28,7 +28,7 @@ internal readonly record struct SegmentHeader(long Identity, long Sequence, long
     /// <summary>
     /// Salts the records' checksums. Two segments of a log have different seeds if their sequence numbers are less than 2^32 apart.
     /// </summary>
-    public uint Seed => (uint)Identity ^ (uint)(Identity >> 32) ^ unchecked((uint)Sequence * 0x9E3779B1);
+    public uint ChecksumSeed => (uint)LogIdentity ^ (uint)(LogIdentity >> 32) ^ unchecked((uint)Sequence * 0x9E3779B1);
 
     public static string FileName(long sequence) => sequence.ToString("D19", CultureInfo.InvariantCulture) + Suffix;
 
@@ -41,17 +41,17 @@ internal readonly record struct SegmentHeader(long Identity, long Sequence, long
     }
 
     /// <summary>Writes both copies.</summary>
-    /// <param name="area">The first <see cref="AreaBytes"/> of the file.</param>
+    /// <param name="area">The first <see cref="HeaderAreaBytes"/> of the file.</param>
     public void Write(Span<byte> area)
     {
         area.Clear();
         BinaryPrimitives.WriteUInt64LittleEndian(area, Magic);
         BinaryPrimitives.WriteInt32LittleEndian(area[VersionOffset..], Version);
-        BinaryPrimitives.WriteInt64LittleEndian(area[IdentityOffset..], Identity);
+        BinaryPrimitives.WriteInt64LittleEndian(area[IdentityOffset..], LogIdentity);
         BinaryPrimitives.WriteInt64LittleEndian(area[SequenceOffset..], Sequence);
         BinaryPrimitives.WriteInt64LittleEndian(area[FileBytesOffset..], FileBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(area[ChecksumOffset..], Crc32C.Compute(area[..ChecksumOffset]));
-        area[..CopyBytes].CopyTo(area[SecondCopyOffset..]);
+        area[..HeaderCopyBytes].CopyTo(area[SecondCopyOffset..]);
     }
 
     /// <summary>Reads one copy from untrusted bytes.</summary>

@@ -7,39 +7,39 @@ internal static class LogOpener
 {
     public static RecoveredLog Open(IStorageDirectory directory, WalOptions options)
     {
-        LogExaminer examiner = new(directory, options.StartsThreads);
+        LogRecoveryReader reader = new(directory, options.StartsThreads);
         try
         {
-            SegmentFiles files = new(directory, options);
-            if (examiner.IsNew)
-                return CreateLog(examiner, files, options);
-            examiner.Read(progress: null);
-            List<WalDamage> damage = examiner.Damage;
+            SegmentFileManager files = new(directory, options);
+            if (reader.IsNew)
+                return CreateLog(reader, files, options);
+            reader.Read(progress: null);
+            List<WalDamage> damage = reader.Damage;
             if (damage.Count > 0 && !options.KeepWhatFollowsDamage)
                 throw new StorageCorruptException(damage[0].File, damage[0].Offset, damage[0].What);
             damage.ForEach(finding => files.MarkDamaged(finding.File));
             // A killed or failed process may have left records and a segment name unflushed. They are readable and will be treated as durable, so
             // flush them now. A seal must be durable before anything is written after it.
-            if (!examiner.Scans[^1].IsStarted && examiner.Segments.Count > 1)
-                examiner.Segments[^2].File.Flush();
-            examiner.Segments[^1].File.Flush();
+            if (!reader.Scans[^1].WasWrittenTo && reader.Segments.Count > 1)
+                reader.Segments[^2].File.Flush();
+            reader.Segments[^1].File.Flush();
             directory.Flush();
-            RecycleUnneededFiles(examiner, files);
-            return BuildRecoveredLog(examiner, files, damage);
+            RecycleUnneededFiles(reader, files);
+            return BuildRecoveredLog(reader, files, damage);
         }
         catch
         {
-            examiner.Dispose();
+            reader.Dispose();
             throw;
         }
     }
 
-    private static RecoveredLog CreateLog(LogExaminer examiner, SegmentFiles files, WalOptions options)
+    private static RecoveredLog CreateLog(LogRecoveryReader reader, SegmentFileManager files, WalOptions options)
     {
-        SegmentCandidate? unfinished = examiner.Candidates.FirstOrDefault();
+        CandidateSegmentFile? unfinished = reader.Candidates.FirstOrDefault();
         WalTornTail? torn = unfinished is null ? null : new WalTornTail(unfinished.File.Name, 0, unfinished.File.Length);
-        examiner.Dispose();
-        long identity = options.Identity != 0 ? options.Identity : SegmentFiles.GenerateIdentity();
+        reader.Dispose();
+        long identity = options.Identity != 0 ? options.Identity : SegmentFileManager.GenerateIdentity();
         Segment segment = files.Prepare(identity, 1, 0);
         return new RecoveredLog
         {
@@ -48,55 +48,55 @@ internal static class LogOpener
             Groups = [],
             Files = files,
             OldestSegment = 1,
-            End = SegmentHeader.AreaBytes,
-            LastChecksum = segment.Header.Seed,
-            LeftoverEnd = SegmentHeader.AreaBytes,
-            IsStarted = false,
+            EndOffset = SegmentHeader.HeaderAreaBytes,
+            LastChecksum = segment.Header.ChecksumSeed,
+            TornWriteEnd = SegmentHeader.HeaderAreaBytes,
+            HasStartRecords = false,
             SealChecksum = 0,
             Report = new WalRecoveryReport { TornTail = torn },
         };
     }
 
-    private static RecoveredLog BuildRecoveredLog(LogExaminer examiner, SegmentFiles files, List<WalDamage> damage)
+    private static RecoveredLog BuildRecoveredLog(LogRecoveryReader reader, SegmentFileManager files, List<WalDamage> damage)
     {
-        SegmentScan last = examiner.Scans[^1];
+        SegmentScanResult last = reader.Scans[^1];
         return new RecoveredLog
         {
-            Identity = examiner.Segments[^1].Header.Identity,
-            Segments = examiner.Segments,
-            Groups = examiner.Groups,
+            Identity = reader.Segments[^1].Header.LogIdentity,
+            Segments = reader.Segments,
+            Groups = reader.Groups,
             Files = files,
-            OldestSegment = examiner.OldestSegment,
-            End = last.End,
+            OldestSegment = reader.OldestSegment,
+            EndOffset = last.EndOffset,
             LastChecksum = last.LastChecksum,
-            LeftoverEnd = last.IsTorn ? last.LeftoverEnd : last.End,
-            IsStarted = last.IsStarted,
-            HasDamagedStart = last.IsStarted && !last.HasIntactStart,
-            SealChecksum = examiner.SealChecksum,
+            TornWriteEnd = last.IsTorn ? last.TornWriteEnd : last.EndOffset,
+            HasStartRecords = last.WasWrittenTo,
+            HasDamagedStartRecords = last.WasWrittenTo && !last.HasIntactStartRecords,
+            SealChecksum = reader.SealChecksum,
             Report = new WalRecoveryReport
             {
-                Segments = examiner.Segments.Count,
-                Bytes = examiner.Scans.Sum(scan => scan.End),
-                TornTail = examiner.TornTail,
+                Segments = reader.Segments.Count,
+                Bytes = reader.Scans.Sum(scan => scan.EndOffset),
+                TornTail = reader.TornTail,
                 Damage = damage,
-                DoubtfulGroups = examiner.DoubtfulGroups,
+                DoubtfulGroups = reader.GroupsWithPossibleLoss,
                 MayLackGroups = damage.Exists(finding => !finding.LossIsKnown),
             },
         };
     }
 
     /// <summary>Recycles the files that are not needed: released segments, and a segment that was prepared but never used.</summary>
-    private static void RecycleUnneededFiles(LogExaminer examiner, SegmentFiles files)
+    private static void RecycleUnneededFiles(LogRecoveryReader reader, SegmentFileManager files)
     {
-        long last = examiner.Segments[^1].Header.Sequence;
-        foreach (SegmentCandidate candidate in examiner.Candidates)
+        long last = reader.Segments[^1].Header.Sequence;
+        foreach (CandidateSegmentFile candidate in reader.Candidates)
         {
-            bool isNeeded = candidate.Sequence >= examiner.OldestSegment && candidate.Sequence <= last;
+            bool isNeeded = candidate.Sequence >= reader.OldestSegment && candidate.Sequence <= last;
             if (isNeeded && candidate.IsValid)
                 continue;
             candidate.Dispose();
             if (!isNeeded)
-                files.AddSpare(candidate.File.Name);
+                files.RecycleOrDelete(candidate.File.Name);
         }
     }
 }

@@ -10,25 +10,25 @@ internal sealed class RecoveredLog
 
     public required SortedDictionary<long, WalGroupIndex> Groups { get; init; }
 
-    public required SegmentFiles Files { get; init; }
+    public required SegmentFileManager Files { get; init; }
 
     /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
     public required long OldestSegment { get; init; }
 
     /// <summary>Where the next record goes in the last segment.</summary>
-    public required long End { get; init; }
+    public required long EndOffset { get; init; }
 
     /// <summary>The header checksum of the last record.</summary>
     public required uint LastChecksum { get; init; }
 
     /// <summary>Where leftovers of an unfinished write end; they are zeroed before anything is appended.</summary>
-    public required long LeftoverEnd { get; init; }
+    public required long TornWriteEnd { get; init; }
 
     /// <summary>Whether the last segment's start records have been written.</summary>
-    public required bool IsStarted { get; init; }
+    public required bool HasStartRecords { get; init; }
 
     /// <summary>Whether the last segment's start records are damaged, so that the groups' states may exist only in earlier segments.</summary>
-    public bool HasDamagedStart { get; init; }
+    public bool HasDamagedStartRecords { get; init; }
 
     /// <summary>The header checksum of the seal of the segment before the last.</summary>
     public required uint SealChecksum { get; init; }

@@ -10,90 +10,90 @@ namespace RaftKv.Storage.Wal;
 /// </remarks>
 internal sealed class SegmentScanner
 {
-    private readonly SegmentWindow _window;
+    private readonly BufferedSegmentReader _reader;
     private readonly uint _seed;
     private readonly List<ScannedRecord> _records = [];
     private readonly List<DamagedRange> _damagedRanges = [];
     private uint? _lastChecksum;
-    private long _latestWrite;
-    private long _validEnd = SegmentHeader.AreaBytes;
+    private long _latestWriteOffset;
+    private long _validEnd = SegmentHeader.HeaderAreaBytes;
 
-    private SegmentScanner(SegmentWindow window, uint seed)
+    private SegmentScanner(BufferedSegmentReader reader, uint seed)
     {
-        _window = window;
+        _reader = reader;
         _seed = seed;
         _lastChecksum = seed;
     }
 
-    public static SegmentScan Scan(IStorageFile file, SegmentHeader header)
+    public static SegmentScanResult Scan(IStorageFile file, SegmentHeader header)
     {
-        SegmentScanner scanner = new(new SegmentWindow(file, Math.Min(file.Length, header.FileBytes)), header.Seed);
+        SegmentScanner scanner = new(new BufferedSegmentReader(file, Math.Min(file.Length, header.FileBytes)), header.ChecksumSeed);
         scanner.ReadRecords();
         return scanner.BuildResult();
     }
 
     private void ReadRecords()
     {
-        long position = SegmentHeader.AreaBytes;
+        long position = SegmentHeader.HeaderAreaBytes;
         while (true)
         {
             bool isHeaderValid = TryReadHeader(position, out RecordHeader header);
             bool inOrder = isHeaderValid && (_lastChecksum is null || header.PreviousChecksum == _lastChecksum);
             if (inOrder)
-                _latestWrite = Math.Max(_latestWrite, position - header.OffsetInWrite);
+                _latestWriteOffset = Math.Max(_latestWriteOffset, position - header.OffsetInWrite);
             if (inOrder && TryReadPayload(position, header, out byte[]? payload))
             {
                 _records.Add(new ScannedRecord(position, header, payload));
                 _lastChecksum = header.Checksum;
-                position += header.Size;
+                position += header.RecordSize;
                 _validEnd = position;
                 if (header.Type == RecordType.Seal)
                     return;
                 continue;
             }
 
-            long next = inOrder ? position + header.Size : FindHeader(isHeaderValid ? position : position + RecordHeader.AlignmentBytes);
+            long next = inOrder ? position + header.RecordSize : FindHeader(isHeaderValid ? position : position + RecordHeader.AlignmentBytes);
             _damagedRanges.Add(new DamagedRange(position, next, inOrder ? header : null, _records.Count));
             _lastChecksum = inOrder ? header.Checksum : null;
-            if (next >= _window.Length)
+            if (next >= _reader.Length)
                 return;
             position = next;
             _validEnd = Math.Max(_validEnd, position);
         }
     }
 
-    private SegmentScan BuildResult()
+    private SegmentScanResult BuildResult()
     {
-        int tornIndex = _damagedRanges.FindIndex(range => range.Offset >= _latestWrite);
+        int tornIndex = _damagedRanges.FindIndex(range => range.Offset >= _latestWriteOffset);
         int keptCount = tornIndex >= 0 ? _damagedRanges[tornIndex].RecordsBefore : _records.Count;
-        long breaksAt = tornIndex >= 0 ? _damagedRanges[tornIndex].Offset : _validEnd;
-        int lastDamage = tornIndex > 0 ? _damagedRanges[tornIndex - 1].RecordsBefore : 0;
+        long firstInvalidOffset = tornIndex >= 0 ? _damagedRanges[tornIndex].Offset : _validEnd;
+        int recordsBeforeLastDamage = tornIndex > 0 ? _damagedRanges[tornIndex - 1].RecordsBefore : 0;
         if (tornIndex >= 0)
         {
-            while (keptCount > lastDamage && !_records[keptCount - 1].Header.EndsBatch)
+            while (keptCount > recordsBeforeLastDamage && !_records[keptCount - 1].Header.EndsBatch)
                 keptCount--;
             _damagedRanges.RemoveRange(tornIndex, _damagedRanges.Count - tornIndex);
         }
 
         bool hasDroppedRecords = keptCount < _records.Count;
         _records.RemoveRange(keptCount, _records.Count - keptCount);
-        long end = keptCount > 0 ? _records[^1].Offset + _records[^1].Header.Size : SegmentHeader.AreaBytes;
-        uint chain = keptCount > 0 ? _records[^1].Header.Checksum : _seed;
+        long end = keptCount > 0 ? _records[^1].Offset + _records[^1].Header.RecordSize : SegmentHeader.HeaderAreaBytes;
+        uint lastChecksum = keptCount > 0 ? _records[^1].Header.Checksum : _seed;
         if (_damagedRanges.Count > 0 && _damagedRanges[^1].RecordsBefore == keptCount)
         {
             end = _damagedRanges[^1].EndOffset;
-            chain = _damagedRanges[^1].IntactHeader?.Checksum ?? chain;
+            lastChecksum = _damagedRanges[^1].IntactHeader?.Checksum ?? lastChecksum;
         }
 
         bool isSealed = keptCount > 0 && _records[^1].Header.Type == RecordType.Seal;
-        return new SegmentScan
+        return new SegmentScanResult
         {
             Records = _records,
-            Damage = _damagedRanges,
-            End = end,
-            LastChecksum = chain,
-            LeftoverEnd = Math.Max(end, _validEnd),
-            HasUnreadableEnd = !isSealed && (IsUnreadable(end) || IsUnreadable(breaksAt)),
+            DamagedRanges = _damagedRanges,
+            EndOffset = end,
+            LastChecksum = lastChecksum,
+            TornWriteEnd = Math.Max(end, _validEnd),
+            HasUnreadableEnd = !isSealed && (IsUnreadable(end) || IsUnreadable(firstInvalidOffset)),
             IsTorn = !isSealed && (hasDroppedRecords || _validEnd > end || !IsZero(end)),
         };
     }
@@ -101,51 +101,51 @@ internal sealed class SegmentScanner
     // Whether a read error affects the record at an offset, or its header if no valid record is there.
     private bool IsUnreadable(long offset)
     {
-        if (offset >= _window.Length)
+        if (offset >= _reader.Length)
             return false;
-        int size = TryReadHeader(offset, out RecordHeader header) ? header.Size : RecordHeader.Bytes;
-        return _window.IsUnreadable(offset, Math.Min(size, _window.Length - offset));
+        int size = TryReadHeader(offset, out RecordHeader header) ? header.RecordSize : RecordHeader.Bytes;
+        return _reader.IsUnreadable(offset, Math.Min(size, _reader.Length - offset));
     }
 
     private bool IsZero(long offset)
     {
-        int count = (int)Math.Min(RecordHeader.Bytes, _window.Length - offset);
-        return count <= 0 || _window.Get(offset, count).IndexOfAnyExcept((byte)0) < 0;
+        int count = (int)Math.Min(RecordHeader.Bytes, _reader.Length - offset);
+        return count <= 0 || _reader.Get(offset, count).IndexOfAnyExcept((byte)0) < 0;
     }
 
     private bool TryReadHeader(long offset, out RecordHeader header)
     {
         header = default;
-        return offset + RecordHeader.Bytes <= _window.Length
-            && RecordHeader.TryRead(_window.Get(offset, RecordHeader.Bytes), _seed, offset, out header)
-            && offset + header.Size <= _window.Length;
+        return offset + RecordHeader.Bytes <= _reader.Length
+            && RecordHeader.TryRead(_reader.Get(offset, RecordHeader.Bytes), _seed, offset, out header)
+            && offset + header.RecordSize <= _reader.Length;
     }
 
     private bool TryReadPayload(long offset, RecordHeader header, out byte[]? payload)
     {
-        ReadOnlySpan<byte> stored = _window.Get(offset, header.Size)[RecordHeader.Bytes..];
+        ReadOnlySpan<byte> stored = _reader.Get(offset, header.RecordSize)[RecordHeader.Bytes..];
         payload = null;
         if (Crc32C.Compute(stored) != header.PayloadChecksum)
             return false;
         if (header.Type is RecordType.State or RecordType.GroupStart)
-            payload = stored[..header.Length].ToArray();
+            payload = stored[..header.PayloadLength].ToArray();
         return true;
     }
 
     private long FindHeader(long offset)
     {
-        while (offset < _window.WrittenEnd && offset + RecordHeader.Bytes <= _window.Length)
+        while (offset < _reader.WrittenEnd && offset + RecordHeader.Bytes <= _reader.Length)
         {
-            ReadOnlySpan<byte> piece = _window.GetFrom(offset, RecordHeader.Bytes);
-            int found = RecordHeader.FindCandidate(piece);
-            offset += found;
-            if (found + RecordHeader.Bytes > piece.Length)
+            ReadOnlySpan<byte> chunk = _reader.GetAtLeast(offset, RecordHeader.Bytes);
+            int candidateOffset = RecordHeader.FindPossibleHeader(chunk);
+            offset += candidateOffset;
+            if (candidateOffset + RecordHeader.Bytes > chunk.Length)
                 continue;
             if (TryReadHeader(offset, out _))
                 return offset;
             offset += RecordHeader.AlignmentBytes;
         }
 
-        return _window.Length;
+        return _reader.Length;
     }
 }

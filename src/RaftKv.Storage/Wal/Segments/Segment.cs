@@ -12,7 +12,7 @@ internal sealed class Segment(SegmentHeader header, IStorageFile file) : IDispos
     public string Name => file.Name;
 
     /// <summary>The number of readers that use the file, guarded by the log's lock. A pinned file is neither reused nor closed.</summary>
-    public int Pins { get; set; }
+    public int PinCount { get; set; }
 
     public void Dispose() => file.Dispose();
 }

@@ -5,10 +5,10 @@ namespace RaftKv.Storage.Wal;
 /// Used by one writer at a time.
 /// </summary>
 /// <remarks>A prepared but unused file is not part of the log. The next open treats it as a spare.</remarks>
-internal sealed class SegmentPreallocator(SegmentFiles files, long identity) : IDisposable
+internal sealed class SegmentPreallocator(SegmentFileManager files, long identity) : IDisposable
 {
     private Thread? _prepareThread;
-    private Segment? _ready;
+    private Segment? _preparedSegment;
     private StorageFailedException? _failure;
     private volatile bool _isDiskFull;
     private volatile bool _isRetryRequested;
@@ -16,19 +16,19 @@ internal sealed class SegmentPreallocator(SegmentFiles files, long identity) : I
     /// <summary>Whether the last attempt to prepare a segment found disk space. Thread-safe.</summary>
     public bool HasRoom => !_isDiskFull;
 
-    /// <summary>Lets <see cref="Begin"/> try once more after it found no room.</summary>
+    /// <summary>Lets <see cref="BeginPrepare"/> try once more after it found no room.</summary>
     public void RequestRetry() => _isRetryRequested = true;
 
     /// <summary>Starts preparing a segment, unless one is ready or already being prepared.</summary>
     /// <param name="sequence">Its number.</param>
     /// <param name="isInline">Whether to prepare it synchronously.</param>
-    public void Begin(long sequence, bool isInline)
+    public void BeginPrepare(long sequence, bool isInline)
     {
         if (_isDiskFull && !_isRetryRequested)
             return;
         if (_isDiskFull)
             Wait();
-        if (_ready is not null || _prepareThread is not null || _failure is not null)
+        if (_preparedSegment is not null || _prepareThread is not null || _failure is not null)
             return;
         _isRetryRequested = false;
         if (isInline)
@@ -49,8 +49,8 @@ internal sealed class SegmentPreallocator(SegmentFiles files, long identity) : I
         Wait();
         if (_failure is not null)
             throw new StorageFailedException(_failure.Message, _failure);
-        Segment? ready = _ready;
-        _ready = null;
+        Segment? ready = _preparedSegment;
+        _preparedSegment = null;
         if (ready is not null && ready.Header.FileBytes >= neededBytes)
             return ready;
         ready?.Dispose();
@@ -60,14 +60,14 @@ internal sealed class SegmentPreallocator(SegmentFiles files, long identity) : I
     }
 
     /// <summary>Puts back a segment that was taken, if switching to it failed.</summary>
-    public void Return(Segment segment) => _ready = segment;
+    public void Return(Segment segment) => _preparedSegment = segment;
 
     /// <summary>Closes the prepared segment, if there is one. Its file stays.</summary>
     public void Discard()
     {
         Wait();
-        _ready?.Dispose();
-        _ready = null;
+        _preparedSegment?.Dispose();
+        _preparedSegment = null;
     }
 
     public void Dispose() => Discard();
@@ -82,7 +82,7 @@ internal sealed class SegmentPreallocator(SegmentFiles files, long identity) : I
     {
         try
         {
-            _ready = files.Prepare(identity, sequence, 0);
+            _preparedSegment = files.Prepare(identity, sequence, 0);
             _isDiskFull = false;
         }
         catch (StorageFailedException error)

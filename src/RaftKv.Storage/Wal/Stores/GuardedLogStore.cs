@@ -6,10 +6,10 @@ internal sealed class GuardedLogStore(ILogStore store)
 {
     private const int RetainedBufferBytesMax = 4 << 20;
 
-    private byte[] _record = [];
+    private byte[] _recordBuffer = [];
     private StorageFailedException? _failure;
-    private FlushMark? _mark;
-    private long _flushes;
+    private FlushCountFile? _flushCountFile;
+    private long _flushCount;
 
     /// <summary>The store's name in error messages.</summary>
     public string Name { get; } = store.GetType().Name;
@@ -18,11 +18,11 @@ internal sealed class GuardedLogStore(ILogStore store)
 
     /// <summary>Counts flushes from now on, both in the store and in a mark outside it.</summary>
     /// <returns>How many of the flushes in the mark the store has lost.</returns>
-    public long CountFlushes(FlushMark mark)
+    public long StartCountingFlushes(FlushCountFile flushCountFile)
     {
-        long storedFlushes = LogStoreRecords.ReadCount(ReadHardState(LogStoreRecords.CountGroup));
-        (_mark, _flushes) = (mark, Math.Max(storedFlushes, mark.Flushes));
-        return _flushes - storedFlushes;
+        long storedFlushes = LogStoreCodec.ReadFlushCount(ReadHardState(LogStoreCodec.FlushCountGroupId));
+        (_flushCountFile, _flushCount) = (flushCountFile, Math.Max(storedFlushes, flushCountFile.FlushCount));
+        return _flushCount - storedFlushes;
     }
 
     /// <summary>Runs an action that changes the store, and then flushes.</summary>
@@ -30,24 +30,24 @@ internal sealed class GuardedLogStore(ILogStore store)
     public void ApplyAndFlush(Action change)
     {
         change();
-        if (_mark is not null)
-            WriteHardState(LogStoreRecords.CountGroup, LogStoreRecords.WriteCount(++_flushes));
+        if (_flushCountFile is not null)
+            WriteHardState(LogStoreCodec.FlushCountGroupId, LogStoreCodec.WriteFlushCount(++_flushCount));
         Call(nameof(store.Flush), store.Flush);
         RecordFlush();
-        if (_record.Length > RetainedBufferBytesMax)
-            _record = [];
+        if (_recordBuffer.Length > RetainedBufferBytesMax)
+            _recordBuffer = [];
     }
 
     public void Append(long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         ThrowIfFailed();
-        int bytes = LogStoreRecords.EntryBytes(payload.Length);
-        if (_record.Length < bytes)
-            _record = new byte[bytes];
-        LogStoreRecords.WriteEntry(_record.AsSpan(0, bytes), group, index, tag, kind, payload);
+        int bytes = LogStoreCodec.EntryBytes(payload.Length);
+        if (_recordBuffer.Length < bytes)
+            _recordBuffer = new byte[bytes];
+        LogStoreCodec.WriteEntry(_recordBuffer.AsSpan(0, bytes), group, index, tag, kind, payload);
         try
         {
-            store.Append(group, index, _record.AsSpan(0, bytes));
+            store.Append(group, index, _recordBuffer.AsSpan(0, bytes));
         }
         catch (Exception e)
         {
@@ -95,7 +95,7 @@ internal sealed class GuardedLogStore(ILogStore store)
         {
             foreach (byte[] record in store.Read(group, first, last))
             {
-                if (LogStoreRecords.ReadEntry(record, group, next) is not { } entry)
+                if (LogStoreCodec.ReadEntry(record, group, next) is not { } entry)
                     break;
                 if (!onEntry(entry) || next == last)
                     return null;
@@ -117,12 +117,12 @@ internal sealed class GuardedLogStore(ILogStore store)
     {
         try
         {
-            _mark?.Record(_flushes);
+            _flushCountFile?.Record(_flushCount);
         }
         catch (StorageException e)
         {
             // The store has the changes and the caller will not learn that, so the log cannot continue.
-            throw _failure = new StorageFailedException($"{_mark!.Path} could not be written: {e.Message}", e);
+            throw _failure = new StorageFailedException($"{_flushCountFile!.Path} could not be written: {e.Message}", e);
         }
     }
 

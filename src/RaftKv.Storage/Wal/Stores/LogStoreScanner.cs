@@ -4,57 +4,58 @@ namespace RaftKv.Storage.Wal;
 internal sealed class LogStoreScanner(GuardedLogStore store)
 {
     private readonly List<WalDamage> _damage = [];
-    private readonly List<long> _doubtfulGroups = [];
+    private readonly List<long> _groupsWithPossibleLoss = [];
     private bool _hasLostFlushes;
 
     public WalRecoveryReport Report =>
-        new() { Damage = _damage, DoubtfulGroups = [.. _doubtfulGroups.Distinct().Order()], MayLackGroups = _hasLostFlushes };
+        new() { Damage = _damage, DoubtfulGroups = [.. _groupsWithPossibleLoss.Distinct().Order()], MayLackGroups = _hasLostFlushes };
 
     public static string DescribeLoss(long group, long first, long last) =>
         (first == last ? $"entry {first} of group {group} is" : $"entries {first} to {last} of group {group} are") + " missing or damaged";
 
     /// <summary>The log's identity and its groups; null when the store holds no log.</summary>
     /// <exception cref="StorageException">The list of groups cannot be read.</exception>
-    public (long Identity, long[] Groups)? ReadList()
+    public (long Identity, long[] Groups)? ReadManifest()
     {
-        if (store.ReadHardState(LogStoreRecords.ListGroup) is not { } record)
+        if (store.ReadHardState(LogStoreCodec.ManifestGroupId) is not { } record)
             return null;
-        (byte version, long identity, long[] groups) = LogStoreRecords.ReadList(record)
+        (byte version, long identity, long[] groups) = LogStoreCodec.ReadManifest(record)
             ?? throw new StorageCorruptException(
-                store.Name, 0, $"the list of groups, the hard state of group {LogStoreRecords.ListGroup}, is damaged");
-        if (version == LogStoreRecords.Version)
+                store.Name, 0, $"the list of groups, the hard state of group {LogStoreCodec.ManifestGroupId}, is damaged");
+        if (version == LogStoreCodec.Version)
             return (identity, groups);
-        string description = $"the log has format {version}, but this version reads format {LogStoreRecords.Version}";
+        string description = $"the log has format {version}, but this version reads format {LogStoreCodec.Version}";
         throw new WalFormatException(new WalDamage(WalDamageKind.NewerFormat, store.Name, 0, 0, description, [], false));
     }
 
     /// <summary>
     /// Compares the store's flush count with the recorded one. If the store has lost flushes, any group may lack entries or have an old hard state.
     /// </summary>
-    public void CheckFlushCount(FlushMark mark, long[] groups)
+    public void CheckFlushCount(FlushCountFile flushCountFile, long[] groups)
     {
-        if (store.CountFlushes(mark) is not (> 0 and var lost))
+        if (store.StartCountingFlushes(flushCountFile) is not (> 0 and var lost))
             return;
         _hasLostFlushes = true;
-        _doubtfulGroups.AddRange(groups);
-        string description = $"its last {lost} of the {mark.Flushes} flushes that {mark.Path} records are lost; to continue without them, delete "
-            + "that file";
+        _groupsWithPossibleLoss.AddRange(groups);
+        string description =
+            $"its last {lost} of the {flushCountFile.FlushCount} flushes that {flushCountFile.Path} records are lost; to continue without them, "
+            + "delete that file";
         _damage.Add(new WalDamage(WalDamageKind.Records, store.Name, 0, 0, description, [], LossIsKnown: false));
     }
 
-    public StoredGroup ReadGroup(long number)
+    public LogStoreGroupState ReadGroup(long groupId)
     {
-        if (LogStoreRecords.ReadState(store.ReadHardState(number), number) is not var (first, last, state))
+        if (LogStoreCodec.ReadState(store.ReadHardState(groupId), groupId) is not var (first, last, state))
         {
-            _doubtfulGroups.Add(number);
-            AddDamage(0, $"the hard state of group {number} is missing or damaged", new WalLoss(number, 1, 0, State: true));
-            return new StoredGroup(1, default) { MayHaveOrphanEntries = true };
+            _groupsWithPossibleLoss.Add(groupId);
+            AddDamage(0, $"the hard state of group {groupId} is missing or damaged", new WalLoss(groupId, 1, 0, State: true));
+            return new LogStoreGroupState(1, default) { MayHaveOrphanEntries = true };
         }
-        StoredGroup group = new(first, state);
-        while (group.Last < last && store.Read(number, group.Last + 1, last, AddEntry) is { } lost)
+        LogStoreGroupState group = new(first, state);
+        while (group.LastIndex < last && store.Read(groupId, group.LastIndex + 1, last, AddEntry) is { } lost)
         {
             group.Add(lost, WriteAheadLog.UnknownTag);
-            RecordLostEntry(number, lost);
+            RecordLostEntry(groupId, lost);
         }
         return group;
 

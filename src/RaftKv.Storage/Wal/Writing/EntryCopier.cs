@@ -4,13 +4,13 @@ namespace RaftKv.Storage.Wal;
 /// Writes groups' entries to the end of the log again, in bounded memory. To recovery, the first copy truncates its group and the others follow it.
 /// So all copies form one batch: a crash between two batches would lose acknowledged entries.
 /// </summary>
-internal sealed class EntryCopier(LogTail tail, PendingGroups pending, int totalBytes)
+internal sealed class EntryCopier(LogTailWriter tail, PendingGroupStates pending, int totalBytes)
 {
-    private const int PieceBytes = 64 << 10;
+    private const int ChunkBytes = 64 << 10;
 
-    private byte[] _buffer = new byte[PieceBytes];
+    private byte[] _buffer = new byte[ChunkBytes];
     private uint _lastChecksum = tail.LastChecksum;
-    private int _written;
+    private int _bytesWritten;
 
     /// <summary>Writes a group's entries without flushing them, and returns their new locations.</summary>
     /// <exception cref="StorageCorruptException">An entry is damaged.</exception>
@@ -26,12 +26,12 @@ internal sealed class EntryCopier(LogTail tail, PendingGroups pending, int total
                 Span<byte> record = records.Slice(offset, RecordHeader.SizeOf(location.Length));
                 RecordHeader header = EntryReader.Verify(location, record, source.Group, index) with { Type = RecordType.Entry };
                 header.Write(record);
-                copy.Add(tail.Segment, index, header.Tag, tail.Position + _written + offset, header.Length);
+                copy.Add(tail.Segment, index, header.Tag, tail.Position + _bytesWritten + offset, header.PayloadLength);
                 offset += record.Length;
             }
-            _lastChecksum = tail.Stamp(records, [totalBytes - _written], pending, _written, _lastChecksum);
-            tail.Write(_written, records);
-            _written += records.Length;
+            _lastChecksum = tail.FinalizeHeaders(records, [totalBytes - _bytesWritten], pending, _bytesWritten, _lastChecksum);
+            tail.Write(_bytesWritten, records);
+            _bytesWritten += records.Length;
         }
         return copy;
     }
@@ -39,23 +39,23 @@ internal sealed class EntryCopier(LogTail tail, PendingGroups pending, int total
     /// <summary>Makes all copies durable.</summary>
     public void Commit()
     {
-        Invariant.Check(_written == totalBytes);
-        tail.Write(_written, new byte[RecordHeader.Bytes]);
-        tail.Commit(_written, _lastChecksum);
+        Invariant.Check(_bytesWritten == totalBytes);
+        tail.Write(_bytesWritten, new byte[RecordHeader.Bytes]);
+        tail.Commit(_bytesWritten, _lastChecksum);
     }
 
     // Reads one record, and those of the next entries that directly follow it.
     private Span<byte> ReadAdjacent(WalGroupIndex source, long first)
     {
         EntryLocation start = source.Locate(first);
-        if (start.Length == EntryLocation.Hole)
+        if (start.Length == EntryLocation.LostEntryLength)
             throw new StorageCorruptException(start.Segment.Name, start.Offset, $"entry {first} of group {source.Group} is lost");
         int bytes = RecordHeader.SizeOf(start.Length);
         for (long index = first + 1; index <= source.Last; index++)
         {
             EntryLocation next = source.Locate(index);
-            bool isAdjacent = next.Length != EntryLocation.Hole && next.Segment == start.Segment && next.Offset == start.Offset + bytes;
-            if (!isAdjacent || RecordHeader.SizeOf(next.Length) > PieceBytes - bytes)
+            bool isAdjacent = next.Length != EntryLocation.LostEntryLength && next.Segment == start.Segment && next.Offset == start.Offset + bytes;
+            if (!isAdjacent || RecordHeader.SizeOf(next.Length) > ChunkBytes - bytes)
                 break;
             bytes += RecordHeader.SizeOf(next.Length);
         }

@@ -4,12 +4,12 @@ namespace RaftKv.Storage.Wal;
 internal sealed class LogState(RecoveredLog recovered)
 {
     // A shared empty instance, which saves most writes a 1 KB allocation.
-    private readonly LogHousekeeping _emptyHousekeeping = new();
+    private readonly PendingLogReleases _noPendingReleases = new();
 
     private bool _hasUnwrittenRelease;
 
     // The oldest segment to keep for the groups' states, until a new segment has repeated them.
-    private long _oldestStateSegment = recovered.HasDamagedStart ? recovered.OldestSegment : long.MaxValue;
+    private long _oldestStateSegment = recovered.HasDamagedStartRecords ? recovered.OldestSegment : long.MaxValue;
 
     public object Gate { get; } = new();
 
@@ -19,16 +19,16 @@ internal sealed class LogState(RecoveredLog recovered)
     public List<Segment> Segments { get; } = recovered.Segments;
 
     /// <summary>The oldest segment needed, as recorded in the log. Older segments stay while readers have them pinned.</summary>
-    public long OldestWritten { get; private set; } = recovered.OldestSegment;
+    public long RecordedOldestSegment { get; private set; } = recovered.OldestSegment;
 
     /// <summary>The oldest segment that recovery or a reader needs.</summary>
-    public long FirstRetainedSegment => Math.Min(OldestWritten, Segments[0].Header.Sequence);
+    public long FirstRetainedSegment => Math.Min(RecordedOldestSegment, Segments[0].Header.Sequence);
 
     /// <summary>Counts the new segments and the releases. Only these can make a relocation worthwhile.</summary>
-    public long Generation { get; private set; }
+    public long LayoutVersion { get; private set; }
 
     /// <summary>Returns the groups that retain sealed segments, beginning with those that retain the most.</summary>
-    public List<LogUsage> Usage(long erasedBefore)
+    public List<GroupLogUsage> GetUsageByGroup(long erasedBefore)
     {
         Dictionary<long, long> retained = [];
         long total = 0;
@@ -37,7 +37,7 @@ internal sealed class LogState(RecoveredLog recovered)
         return
         [
             .. Groups.Values.Where(group => group.OldestSegment < Segments[^1].Header.Sequence)
-                .Select(group => new LogUsage(
+                .Select(group => new GroupLogUsage(
                     group.Group, group.StoredBytes, retained.GetValueOrDefault(group.OldestSegment, total), group.OldestSegment < erasedBefore))
                 .OrderByDescending(static usage => usage.RetainedBytes),
         ];
@@ -46,24 +46,24 @@ internal sealed class LogState(RecoveredLog recovered)
     /// <summary>Makes the durable copies of a group's entries visible. The next write frees the segments of the originals.</summary>
     public void Publish(WalGroupIndex copy)
     {
-        Groups[copy.Group].MoveTo(copy);
+        Groups[copy.Group].AdoptLocationsFrom(copy);
         _hasUnwrittenRelease = true;
     }
 
-    public WalGroupIndex GetOrAddGroup(long number)
+    public WalGroupIndex GetOrAddGroup(long groupId)
     {
-        if (!Groups.TryGetValue(number, out WalGroupIndex? group))
-            Groups.Add(number, group = new WalGroupIndex(number));
+        if (!Groups.TryGetValue(groupId, out WalGroupIndex? group))
+            Groups.Add(groupId, group = new WalGroupIndex(groupId));
         return group;
     }
 
-    public void Release(long number, long throughIndex)
+    public void Release(long groupId, long throughIndex)
     {
-        if (throughIndex < (Groups.TryGetValue(number, out WalGroupIndex? existing) ? existing.First : 1))
+        if (throughIndex < (Groups.TryGetValue(groupId, out WalGroupIndex? existing) ? existing.First : 1))
             return;
-        WalGroupIndex group = existing ?? GetOrAddGroup(number);
+        WalGroupIndex group = existing ?? GetOrAddGroup(groupId);
         group.ReleaseThrough(throughIndex);
-        Generation++;
+        LayoutVersion++;
         group.HasUnwrittenRelease = true;
         _hasUnwrittenRelease = true;
     }
@@ -72,16 +72,16 @@ internal sealed class LogState(RecoveredLog recovered)
     public void SwitchToSegment(Segment next)
     {
         Segments.Add(next);
-        Generation++;
+        LayoutVersion++;
         _oldestStateSegment = long.MaxValue;
     }
 
     /// <summary>Takes the records for the releases since the last write.</summary>
-    public LogHousekeeping TakeHousekeeping()
+    public PendingLogReleases TakePendingReleases()
     {
         if (!_hasUnwrittenRelease)
-            return _emptyHousekeeping;
-        LogHousekeeping housekeeping = new();
+            return _noPendingReleases;
+        PendingLogReleases releases = new();
         _hasUnwrittenRelease = false;
         long oldest = Math.Min(_oldestStateSegment, Segments[^1].Header.Sequence);
         foreach (WalGroupIndex group in Groups.Values)
@@ -90,25 +90,25 @@ internal sealed class LogState(RecoveredLog recovered)
             if (!group.HasUnwrittenRelease)
                 continue;
             group.HasUnwrittenRelease = false;
-            housekeeping.Released.Add(group);
-            housekeeping.Batch.Add(RecordType.Release, group.Group, group.First - 1, 0, 0, []);
+            releases.ReleasedGroups.Add(group);
+            releases.Batch.Add(RecordType.Release, group.Group, group.First - 1, 0, 0, []);
         }
 
-        if (oldest > OldestWritten)
+        if (oldest > RecordedOldestSegment)
         {
-            housekeeping.OldestSegment = oldest;
-            housekeeping.Batch.Add(RecordType.Oldest, 0, oldest, 0, 0, []);
+            releases.OldestSegment = oldest;
+            releases.Batch.Add(RecordType.Oldest, 0, oldest, 0, 0, []);
         }
 
-        return housekeeping;
+        return releases;
     }
 
     /// <summary>Marks releases as unwritten again after a failed write, so that the next write includes them.</summary>
-    public void ReturnHousekeeping(LogHousekeeping housekeeping)
+    public void RestorePendingReleases(PendingLogReleases releases)
     {
-        foreach (WalGroupIndex group in housekeeping.Released)
+        foreach (WalGroupIndex group in releases.ReleasedGroups)
             group.HasUnwrittenRelease = true;
-        _hasUnwrittenRelease |= !housekeeping.Batch.IsEmpty;
+        _hasUnwrittenRelease |= !releases.Batch.IsEmpty;
     }
 
     /// <summary>Makes durable records visible.</summary>
@@ -118,33 +118,33 @@ internal sealed class LogState(RecoveredLog recovered)
         {
             RecordHeader header = RecordHeader.Read(records[offset..]);
             if (header.Type is RecordType.Entry or RecordType.State or RecordType.Repair)
-                Apply(segment, position + offset, header, records.Slice(offset + RecordHeader.Bytes, header.Length));
-            offset += header.Size;
+                Apply(segment, position + offset, header, records.Slice(offset + RecordHeader.Bytes, header.PayloadLength));
+            offset += header.RecordSize;
         }
     }
 
     /// <summary>Drops the segments that durable releases have freed.</summary>
     /// <returns>Names of files that are free now.</returns>
-    public List<string> Publish(LogHousekeeping housekeeping)
+    public List<string> Publish(PendingLogReleases releases)
     {
-        Invariant.Check(housekeeping.OldestSegment == 0
-            || (housekeeping.OldestSegment > OldestWritten && housekeeping.OldestSegment <= Segments[^1].Header.Sequence));
-        if (housekeeping.OldestSegment > 0)
-            OldestWritten = housekeeping.OldestSegment;
+        Invariant.Check(releases.OldestSegment == 0
+            || (releases.OldestSegment > RecordedOldestSegment && releases.OldestSegment <= Segments[^1].Header.Sequence));
+        if (releases.OldestSegment > 0)
+            RecordedOldestSegment = releases.OldestSegment;
         return DropSegments();
     }
 
     private void Apply(Segment segment, long offset, RecordHeader header, ReadOnlySpan<byte> payload)
     {
         WalGroupIndex group = GetOrAddGroup(header.Group);
-        group.EntryCounter = header.Entries;
-        group.StateCounter = header.States;
+        group.EntryCounter = header.EntryCounter;
+        group.StateCounter = header.StateCounter;
         if (header.Type == RecordType.State)
             group.State = payload.ToArray();
         else if (header.Type == RecordType.Repair)
-            group.Replace(segment, header.Index, header.Tag, offset, header.Length);
+            group.Replace(segment, header.Index, header.Tag, offset, header.PayloadLength);
         else if (header.Index >= group.First)
-            group.Add(segment, header.Index, header.Tag, offset, header.Length);
+            group.Add(segment, header.Index, header.Tag, offset, header.PayloadLength);
         else if (header.Index <= group.Last)
             group.Reset(group.First - 1); // released during the write, but it still replaces the later entries
     }
@@ -153,7 +153,7 @@ internal sealed class LogState(RecoveredLog recovered)
     private List<string> DropSegments()
     {
         List<string> freed = [];
-        while (Segments[0].Header.Sequence < OldestWritten && Segments[0].Pins == 0)
+        while (Segments[0].Header.Sequence < RecordedOldestSegment && Segments[0].PinCount == 0)
         {
             freed.Add(Segments[0].Name);
             Segments[0].Dispose();

@@ -4,7 +4,7 @@ namespace RaftKv.Storage.Wal;
 
 /// <summary>
 /// Combines the batches of all waiting callers into one write and one flush, and then publishes them to readers. The caller that leads the
-/// <see cref="CommitQueue"/> and a relocation take turns.
+/// <see cref="GroupCommitQueue"/> and a relocation take turns.
 /// </summary>
 internal sealed class LogWriter : IDisposable
 {
@@ -12,26 +12,26 @@ internal sealed class LogWriter : IDisposable
 
     private readonly Lock _writeLock = new();
     private readonly LogState _state;
-    private readonly SegmentFiles _files;
+    private readonly SegmentFileManager _files;
     private readonly SegmentPreallocator _preallocator;
-    private readonly LogTail _tail;
+    private readonly LogTailWriter _tail;
     private readonly WalOptions _options;
-    private readonly PendingGroups _pending;
+    private readonly PendingGroupStates _pending;
     private readonly List<WalBatch> _batches = [];
     private readonly List<int> _batchEnds = [];
     private byte[] _buffer = [];
     private StorageFailedException? _failure;
-    private volatile bool _wantsNewFile;
+    private volatile bool _isNewFileRequested;
 
     public LogWriter(LogState state, RecoveredLog recovered, WalOptions options)
     {
         _state = state;
         _files = recovered.Files;
-        _tail = new LogTail(recovered);
+        _tail = new LogTailWriter(recovered);
         _options = options;
         _preallocator = new SegmentPreallocator(_files, recovered.Identity);
-        _pending = new PendingGroups(state.Groups);
-        _tail.EraseLeftovers();
+        _pending = new PendingGroupStates(state.Groups);
+        _tail.ZeroTornWrite();
     }
 
     /// <summary>The segment after the current one.</summary>
@@ -43,11 +43,11 @@ internal sealed class LogWriter : IDisposable
     /// <summary>Gives every request an outcome: durable, rejected or failed.</summary>
     public void Commit(List<WalAppendRequest> requests)
     {
-        using Lock.Scope writing = _writeLock.EnterScope();
+        using Lock.Scope writeScope = _writeLock.EnterScope();
         try
         {
             ThrowIfFailed();
-            WriteAccepted(requests);
+            ValidateAndWrite(requests);
         }
         catch (StorageException error)
         {
@@ -68,11 +68,11 @@ internal sealed class LogWriter : IDisposable
     /// <inheritdoc cref="SegmentLog.Relocate"/>
     public void Relocate(IEnumerable<long> groups)
     {
-        using Lock.Scope writing = _writeLock.EnterScope();
+        using Lock.Scope writeScope = _writeLock.EnterScope();
         ThrowIfFailed();
         try
         {
-            WriteCopies(groups);
+            WriteRelocatedEntries(groups);
         }
         catch (Exception error) when (error is StorageFailedException or not StorageException)
         {
@@ -82,7 +82,7 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>Makes the next write begin a segment in a newly created file. The request is dropped if that write fails. Thread-safe.</summary>
-    public void RequestNewFile() => _wantsNewFile = true;
+    public void RequestNewFile() => _isNewFileRequested = true;
 
     public void Dispose() => _preallocator.Dispose();
 
@@ -93,7 +93,7 @@ internal sealed class LogWriter : IDisposable
     }
 
     // The originals need no pins, because only a write frees segments.
-    private void WriteCopies(IEnumerable<long> groups)
+    private void WriteRelocatedEntries(IEnumerable<long> groups)
     {
         List<WalGroupIndex> sources;
         _pending.Clear();
@@ -103,10 +103,10 @@ internal sealed class LogWriter : IDisposable
             sources.ForEach(source => _pending.Add(source.Group));
         }
         int size = checked((int)sources.Sum(static source => source.StoredBytes));
-        _tail.EraseLeftovers();
+        _tail.ZeroTornWrite();
         MakeRoom(size);
-        if (!_tail.IsStarted)
-            WriteSingleBatch(BuildStartBlock());
+        if (!_tail.HasStartRecords)
+            WriteSingleBatch(BuildSegmentStartBatch());
         EntryCopier copier = new(_tail, _pending, size);
         List<WalGroupIndex> copies = sources.ConvertAll(copier.Copy);
         copier.Commit();
@@ -115,62 +115,62 @@ internal sealed class LogWriter : IDisposable
             copies.ForEach(_state.Publish);
     }
 
-    private void WriteAccepted(List<WalAppendRequest> requests)
+    private void ValidateAndWrite(List<WalAppendRequest> requests)
     {
         _batches.Clear();
         _pending.Clear();
-        LogHousekeeping housekeeping;
+        PendingLogReleases releases;
         lock (_state.Gate)
         {
-            housekeeping = _state.TakeHousekeeping();
+            releases = _state.TakePendingReleases();
             foreach (WalAppendRequest request in requests)
-                Accept(request);
+                AcceptOrReject(request);
             if (_batches.Count == 0)
-                _state.ReturnHousekeeping(housekeeping);
+                _state.RestorePendingReleases(releases);
         }
 
         if (_batches.Count == 0)
             return;
         try
         {
-            Write(housekeeping);
+            Write(releases);
         }
         catch
         {
             lock (_state.Gate)
-                _state.ReturnHousekeeping(housekeeping);
+                _state.RestorePendingReleases(releases);
             throw;
         }
     }
 
-    private void Accept(WalAppendRequest request)
+    private void AcceptOrReject(WalAppendRequest request)
     {
-        string? refusal = _pending.TryAdd(request.Batch);
-        if (refusal is null)
+        string? validationError = _pending.TryAdd(request.Batch);
+        if (validationError is null)
         {
             _batches.Add(request.Batch);
             return;
         }
 
-        request.ValidationError = new ArgumentException(refusal);
+        request.ValidationError = new ArgumentException(validationError);
         _pending.Clear();
         foreach (WalBatch accepted in _batches)
             _pending.TryAdd(accepted);
     }
 
-    private void Write(LogHousekeeping housekeeping)
+    private void Write(PendingLogReleases releases)
     {
-        _tail.EraseLeftovers();
-        long size = housekeeping.Batch.EncodedBytes;
+        _tail.ZeroTornWrite();
+        long size = releases.Batch.EncodedBytes;
         foreach (WalBatch batch in _batches)
             size += batch.EncodedBytes;
-        if (_wantsNewFile)
+        if (_isNewFileRequested)
             MoveToNewFile(size);
         MakeRoom(size);
-        if (!housekeeping.Batch.IsEmpty)
-            _batches.Insert(0, housekeeping.Batch);
-        if (!_tail.IsStarted)
-            _batches.Insert(0, BuildStartBlock());
+        if (!releases.Batch.IsEmpty)
+            _batches.Insert(0, releases.Batch);
+        if (!_tail.HasStartRecords)
+            _batches.Insert(0, BuildSegmentStartBatch());
         long position = _tail.Position;
         if (size >= (long)SeparateWriteBytesMin * _batches.Count)
             WriteSeparately(position);
@@ -180,18 +180,18 @@ internal sealed class LogWriter : IDisposable
         Invariant.Check(_tail.IsFlushed && _tail.Position >= position + size);
         List<string> freed;
         lock (_state.Gate)
-            freed = _state.Publish(housekeeping);
+            freed = _state.Publish(releases);
         RecycleFiles(freed);
         if (_options.PreparesAhead && _tail.Position > _tail.Segment.Header.FileBytes / 2)
-            _preallocator.Begin(_tail.Segment.Header.Sequence + 1, _options.PreparesInline);
+            _preallocator.BeginPrepare(_tail.Segment.Header.Sequence + 1, _options.PreparesInline);
     }
 
     private void MakeRoom(long size)
     {
-        if (!_tail.IsStarted && size + BuildStartBlock().EncodedBytes > _tail.FreeBytes)
-            WriteSingleBatch(BuildStartBlock());
-        if (_tail.IsStarted && size > _tail.FreeBytes)
-            MoveToNextSegment(size + BuildStartBlock().EncodedBytes);
+        if (!_tail.HasStartRecords && size + BuildSegmentStartBatch().EncodedBytes > _tail.FreeBytes)
+            WriteSingleBatch(BuildSegmentStartBatch());
+        if (_tail.HasStartRecords && size > _tail.FreeBytes)
+            MoveToNextSegment(size + BuildSegmentStartBatch().EncodedBytes);
     }
 
     // Called under the gate. Readers must never see a record that a crash could still lose.
@@ -205,7 +205,7 @@ internal sealed class LogWriter : IDisposable
     {
         Span<byte> encoded = ConcatenateBatches();
         Span<byte> records = encoded[..^RecordHeader.Bytes];
-        _tail.Commit(encoded, _tail.Stamp(records, _batchEnds, _pending, 0, _tail.LastChecksum));
+        _tail.Commit(encoded, _tail.FinalizeHeaders(records, _batchEnds, _pending, 0, _tail.LastChecksum));
         lock (_state.Gate)
             Publish(position, records);
     }
@@ -214,19 +214,19 @@ internal sealed class LogWriter : IDisposable
     private void WriteSeparately(long position)
     {
         int start = 0;
-        uint chain = _tail.LastChecksum;
+        uint lastChecksum = _tail.LastChecksum;
         for (int i = 0; i < _batches.Count; i++)
         {
             Span<byte> encoded = _batches[i].EncodedWithTerminator;
             Span<byte> records = encoded[..^RecordHeader.Bytes];
             _batchEnds.Clear();
             _batchEnds.Add(records.Length);
-            chain = _tail.Stamp(records, _batchEnds, _pending, start, chain);
+            lastChecksum = _tail.FinalizeHeaders(records, _batchEnds, _pending, start, lastChecksum);
             _tail.Write(start, i == _batches.Count - 1 ? encoded : records);
             start = checked(start + records.Length);
         }
 
-        _tail.Commit(start, chain);
+        _tail.Commit(start, lastChecksum);
         lock (_state.Gate)
         {
             foreach (WalBatch batch in _batches)
@@ -240,14 +240,14 @@ internal sealed class LogWriter : IDisposable
     private void WriteSingleBatch(WalBatch batch)
     {
         Span<byte> encoded = batch.EncodedWithTerminator;
-        _tail.Commit(encoded, _tail.Stamp(encoded[..^RecordHeader.Bytes], [batch.EncodedBytes], _pending, 0, _tail.LastChecksum));
+        _tail.Commit(encoded, _tail.FinalizeHeaders(encoded[..^RecordHeader.Bytes], [batch.EncodedBytes], _pending, 0, _tail.LastChecksum));
     }
 
     private void RecycleFiles(List<string> freed)
     {
         try
         {
-            freed.ForEach(_files.AddSpare);
+            freed.ForEach(_files.RecycleOrDelete);
         }
         catch (StorageException)
         {
@@ -257,11 +257,11 @@ internal sealed class LogWriter : IDisposable
 
     private void MoveToNextSegment(long size)
     {
-        long needed = SegmentHeader.AreaBytes + size + (2 * RecordHeader.Bytes);
+        long needed = SegmentHeader.HeaderAreaBytes + size + (2 * RecordHeader.Bytes);
         Segment next = _preallocator.Take(_tail.Segment.Header.Sequence + 1, needed);
         try
         {
-            _tail.MoveTo(next, _pending);
+            _tail.SealAndSwitchTo(next, _pending);
         }
         catch
         {
@@ -276,28 +276,28 @@ internal sealed class LogWriter : IDisposable
     // A spare file keeps the records of its earlier use behind the new ones, and the prepared segment may be such a file.
     private void MoveToNewFile(long size)
     {
-        _wantsNewFile = false;
-        if (!_tail.IsStarted)
-            WriteSingleBatch(BuildStartBlock());
+        _isNewFileRequested = false;
+        if (!_tail.HasStartRecords)
+            WriteSingleBatch(BuildSegmentStartBatch());
         long current = _tail.Segment.Header.Sequence;
         long first;
         lock (_state.Gate)
             first = _state.FirstRetainedSegment;
         _preallocator.Discard();
         _files.StopReusing(current);
-        _files.DeleteOutside(first, current);
-        MoveToNextSegment(size + BuildStartBlock().EncodedBytes);
+        _files.DeleteSegmentsOutside(first, current);
+        MoveToNextSegment(size + BuildSegmentStartBatch().EncodedBytes);
     }
 
-    private WalBatch BuildStartBlock()
+    private WalBatch BuildSegmentStartBatch()
     {
         WalBatch block = new();
         lock (_state.Gate)
         {
-            block.Add(RecordType.SegmentStart, 0, _state.OldestWritten, _tail.SealChecksum, 0, []);
+            block.Add(RecordType.SegmentStart, 0, _state.RecordedOldestSegment, _tail.SealChecksum, 0, []);
             // Skip groups that exist only through an unwritten release. They can appear after the space for this block was computed.
-            foreach (WalGroupIndex group in _state.Groups.Values.Where(group => !group.ExistsOnlyByRelease))
-                block.AddGroup(group);
+            foreach (WalGroupIndex group in _state.Groups.Values.Where(group => !group.HasOnlyUnwrittenRelease))
+                block.AddGroupStartRecord(group);
         }
 
         return block;

@@ -8,7 +8,7 @@ internal sealed class WalAppendRequest
 
     private const int Waiting = 0;
     private const int Asleep = 1;
-    private const int Leading = 2;
+    private const int Writing = 2;
     private const int Done = 3;
 
     [ThreadStatic]
@@ -39,7 +39,7 @@ internal sealed class WalAppendRequest
 
     /// <summary>Waits until the batch has an outcome, or until this caller must write for all waiting callers.</summary>
     /// <returns>Whether this caller must write.</returns>
-    public bool WaitUntilDoneOrLeader()
+    public bool WaitUntilDoneOrPromoted()
     {
         for (int i = 0; i < YieldsBeforeSleep && Volatile.Read(ref _state) == Waiting; i++)
             Thread.Yield();
@@ -52,10 +52,10 @@ internal sealed class WalAppendRequest
             }
         }
 
-        return Volatile.Read(ref _state) == Leading;
+        return Volatile.Read(ref _state) == Writing;
     }
 
-    public void PromoteToLeader() => Wake(Leading);
+    public void PromoteToWriter() => Wake(Writing);
 
     public void Complete() => Wake(Done);
 

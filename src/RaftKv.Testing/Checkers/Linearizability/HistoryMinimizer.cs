@@ -10,7 +10,7 @@ internal sealed class HistoryMinimizer<TState, TCall, TAnswer>(SequentialModel<T
     where TState : IEquatable<TState>
 {
     private long _stepsMax;
-    private long _attemptMax;
+    private long _stepsPerAttemptMax;
     private long _steps;
 
     /// <summary>Returns the shortest non-linearizable prefix, without irrelevant reads.</summary>
@@ -19,35 +19,35 @@ internal sealed class HistoryMinimizer<TState, TCall, TAnswer>(SequentialModel<T
     {
         _stepsMax = Math.Min(stepsMax, 100_000 + (16 * failedSearch.Steps));
         // Limit each attempt, so that one hard attempt leaves steps for the easy ones.
-        _attemptMax = 10_000 + (2 * failedSearch.Steps);
+        _stepsPerAttemptMax = 10_000 + (2 * failedSearch.Steps);
         IReadOnlyList<TimedCall<TCall, TAnswer>> part = failedSearch.Calls;
         // Every extension of a non-linearizable prefix is non-linearizable too, so binary search finds the shortest one.
-        long[] ends = [.. part.Where(call => !call.IsPending).Select(call => call.Ended).Order()];
-        (int good, int bad) = (-1, ends.Length - 1);
+        long[] endTimes = [.. part.Where(call => !call.IsPending).Select(call => call.Ended).Order()];
+        (int good, int bad) = (-1, endTimes.Length - 1);
         while (bad - good > 1 && _steps < _stepsMax)
         {
             int middle = (good + bad) / 2;
-            if (Fails(TruncateAt(part, ends[middle])))
+            if (IsNotLinearizable(TruncateAt(part, endTimes[middle])))
                 bad = middle;
             else
                 good = middle;
         }
-        List<TimedCall<TCall, TAnswer>> smallest = TruncateAt(part, ends[bad]);
+        List<TimedCall<TCall, TAnswer>> smallest = TruncateAt(part, endTimes[bad]);
         for (int i = smallest.Count - 1; i >= 0 && _steps < _stepsMax; i--)
         {
             if (!model.IsReadOnly(smallest[i].Call))
                 continue;
             List<TimedCall<TCall, TAnswer>> candidate = [.. smallest[..i], .. smallest[(i + 1)..]];
-            if (Fails(candidate))
+            if (IsNotLinearizable(candidate))
                 smallest = candidate;
         }
         return smallest;
     }
 
-    private bool Fails(List<TimedCall<TCall, TAnswer>> calls)
+    private bool IsNotLinearizable(List<TimedCall<TCall, TAnswer>> calls)
     {
         LinearizationSearch<TState, TCall, TAnswer> search = new(model, calls);
-        LinearizabilityOutcome outcome = search.Run(Math.Min(_attemptMax, _stepsMax - _steps));
+        LinearizabilityOutcome outcome = search.Run(Math.Min(_stepsPerAttemptMax, _stepsMax - _steps));
         _steps += search.Steps;
         return outcome == LinearizabilityOutcome.NotLinearizable;
     }

@@ -15,26 +15,26 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
 
     // The dead ends, as call sets with their resulting states. Recording them on backtracking is enough, because the set only grows along a path.
     private readonly HashSet<(UInt128 Set, TState State)> _deadEnds = [];
-    private readonly Stack<Choice> _chosen = new();
-    private readonly Entry _head = new(-1, isEnd: false);
-    private readonly List<int> _pending = [];
-    private readonly bool[] _isChosen;
-    private UInt128 _setHash;
+    private readonly Stack<LinearizedCall> _linearizedCalls = new();
+    private readonly CallEventNode _head = new(-1, isEnd: false);
+    private readonly List<int> _pendingCallIndexes = [];
+    private readonly bool[] _isLinearized;
+    private UInt128 _linearizedSetHash;
 
     // The position of a suspended search: the state after the chosen calls, and the next candidates.
     private TState _state;
-    private Entry? _cursor;
+    private CallEventNode? _cursor;
     private int _nextPending;
 
     public LinearizationSearch(SequentialModel<TState, TCall, TAnswer> model, IReadOnlyList<TimedCall<TCall, TAnswer>> calls)
     {
         _model = model;
         _calls = [.. calls];
-        _isChosen = new bool[_calls.Length];
+        _isLinearized = new bool[_calls.Length];
         // A call set is identified by the XOR of random marks. With 128 bits, a collision is less likely than a hardware error.
         SplittableRandom random = new(0x6C696E656172);
         _callHashes = [.. _calls.Select(_ => new UInt128(random.NextUInt64(), random.NextUInt64()))];
-        BuildEntryList();
+        BuildEventList();
         (_state, _cursor) = (model.Initial, _head.Next);
     }
 
@@ -47,125 +47,126 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     /// <summary>Searches until <see cref="Steps"/> reaches the limit. If the result is undecided, a later call resumes the search.</summary>
     public LinearizabilityOutcome Run(long stepsMax)
     {
-        (TState state, Entry? cursor, int pending) = (_state, _cursor, _nextPending);
+        (TState state, CallEventNode? cursor, int pendingIndex) = (_state, _cursor, _nextPending);
         while (_head.Next is not null)
         {
             if (Steps >= stepsMax)
             {
-                (_state, _cursor, _nextPending) = (state, cursor, pending);
+                (_state, _cursor, _nextPending) = (state, cursor, pendingIndex);
                 return LinearizabilityOutcome.Undecided;
             }
-            Choice chosen;
-            if (cursor is { IsEnd: false } begin)
+            LinearizedCall chosen;
+            if (cursor is { IsEnd: false } startEvent)
             {
-                if (!TryLinearize(begin.Call, ref state, out chosen))
+                if (!TryLinearize(startEvent.CallIndex, ref state, out chosen))
                 {
-                    cursor = begin.Next;
+                    cursor = startEvent.Next;
                     continue;
                 }
-                begin.Unlink();
-                begin.Partner!.Unlink();
-                chosen.Begin = begin;
+                startEvent.Unlink();
+                startEvent.MatchingEvent!.Unlink();
+                chosen.StartEvent = startEvent;
             }
-            else if (NextPending(ref pending, _calls[cursor!.Call].Ended, ref state, out chosen))
+            else if (TryLinearizeNextPending(ref pendingIndex, _calls[cursor!.CallIndex].Ended, ref state, out chosen))
             {
                 // A call with an unknown outcome is linearized only when no completed call can be.
             }
             else
             {
-                if (!Backtrack(ref state, out cursor, out pending))
+                if (!Backtrack(ref state, out cursor, out pendingIndex))
                     return LinearizabilityOutcome.NotLinearizable;
                 continue;
             }
-            _chosen.Push(chosen);
-            (cursor, pending) = (_head.Next, 0);
+            _linearizedCalls.Push(chosen);
+            (cursor, pendingIndex) = (_head.Next, 0);
         }
         return LinearizabilityOutcome.Linearizable;
     }
 
-    private bool NextPending(ref int pending, long before, ref TState state, out Choice chosen)
+    private bool TryLinearizeNextPending(ref int pendingIndex, long before, ref TState state, out LinearizedCall chosen)
     {
-        for (; pending < _pending.Count && _calls[_pending[pending]].Started <= before; pending++)
+        for (; pendingIndex < _pendingCallIndexes.Count && _calls[_pendingCallIndexes[pendingIndex]].Started <= before; pendingIndex++)
         {
-            int call = _pending[pending];
-            if (_isChosen[call] || _model.IsReadOnly(_calls[call].Call) || !TryLinearize(call, ref state, out chosen))
+            int callIndex = _pendingCallIndexes[pendingIndex];
+            if (_isLinearized[callIndex] || _model.IsReadOnly(_calls[callIndex].Call) || !TryLinearize(callIndex, ref state, out chosen))
                 continue;
-            chosen.Pending = pending;
+            chosen.PendingIndex = pendingIndex;
             return true;
         }
         chosen = default;
         return false;
     }
 
-    private bool TryLinearize(int call, ref TState state, out Choice chosen)
+    private bool TryLinearize(int callIndex, ref TState state, out LinearizedCall chosen)
     {
         chosen = default;
         Steps++;
-        TState next = _model.Apply(state, _calls[call].Call, out TAnswer expected);
-        if (!_calls[call].IsPending && !_model.Agrees(expected, _calls[call].Answer!))
+        TState next = _model.Apply(state, _calls[callIndex].Call, out TAnswer expected);
+        if (!_calls[callIndex].IsPending && !_model.Agrees(expected, _calls[callIndex].Answer!))
             return false;
-        if (_calls[call].IsPending && IsRedundant(call, state, next))
+        if (_calls[callIndex].IsPending && IsRedundant(callIndex, state, next))
             return false;
-        UInt128 set = _setHash ^ _callHashes[call];
-        if (_deadEnds.Contains((set, next)))
+        UInt128 setHash = _linearizedSetHash ^ _callHashes[callIndex];
+        if (_deadEnds.Contains((setHash, next)))
             return false;
-        chosen = new Choice { Call = call, Before = state, Pending = -1 };
-        (_setHash, state, _isChosen[call]) = (set, next, true);
+        chosen = new LinearizedCall { CallIndex = callIndex, StateBefore = state, PendingIndex = -1 };
+        (_linearizedSetHash, state, _isLinearized[callIndex]) = (setHash, next, true);
         return true;
     }
 
     // Prunes a call with an unknown outcome in two cases: it changes nothing, or it overwrites the effect of the previous call with an unknown
     // outcome. In the second case, the path without that previous call reaches the same state, and has at least the same choices.
-    private bool IsRedundant(int call, TState state, TState next) => next.Equals(state)
-        || (_chosen.TryPeek(out Choice last) && last.Begin is null && _model.Apply(last.Before, _calls[call].Call, out _).Equals(next));
+    private bool IsRedundant(int callIndex, TState state, TState next) => next.Equals(state)
+        || (_linearizedCalls.TryPeek(out LinearizedCall last) && last.StartEvent is null
+            && _model.Apply(last.StateBefore, _calls[callIndex].Call, out _).Equals(next));
 
-    private bool Backtrack(ref TState state, out Entry? cursor, out int pending)
+    private bool Backtrack(ref TState state, out CallEventNode? cursor, out int pendingIndex)
     {
-        (cursor, pending) = (null, 0);
-        if (!_chosen.TryPop(out Choice last))
+        (cursor, pendingIndex) = (null, 0);
+        if (!_linearizedCalls.TryPop(out LinearizedCall last))
             return false;
-        _deadEnds.Add((_setHash, state));
-        (state, _isChosen[last.Call]) = (last.Before, false);
-        _setHash ^= _callHashes[last.Call];
-        if (last.Begin is null)
+        _deadEnds.Add((_linearizedSetHash, state));
+        (state, _isLinearized[last.CallIndex]) = (last.StateBefore, false);
+        _linearizedSetHash ^= _callHashes[last.CallIndex];
+        if (last.StartEvent is null)
         {
             // Return to the point where this pending call was chosen, and try the next pending call there.
-            cursor = FirstEnd();
-            pending = last.Pending + 1;
+            cursor = FindFirstEndEvent();
+            pendingIndex = last.PendingIndex + 1;
             return true;
         }
-        last.Begin.Partner!.Relink();
-        last.Begin.Relink();
-        cursor = last.Begin.Next;
+        last.StartEvent.MatchingEvent!.Relink();
+        last.StartEvent.Relink();
+        cursor = last.StartEvent.Next;
         return true;
     }
 
-    private Entry FirstEnd()
+    private CallEventNode FindFirstEndEvent()
     {
-        Entry cursor = _head.Next!;
+        CallEventNode cursor = _head.Next!;
         while (!cursor.IsEnd)
             cursor = cursor.Next!;
         return cursor;
     }
 
-    private void BuildEntryList()
+    private void BuildEventList()
     {
-        List<Entry> entries = [];
-        foreach (int call in Enumerable.Range(0, _calls.Length).OrderBy(call => _calls[call].Started))
+        List<CallEventNode> entries = [];
+        foreach (int callIndex in Enumerable.Range(0, _calls.Length).OrderBy(callIndex => _calls[callIndex].Started))
         {
-            if (_calls[call].IsPending)
+            if (_calls[callIndex].IsPending)
             {
-                _pending.Add(call);
+                _pendingCallIndexes.Add(callIndex);
                 continue;
             }
-            Entry begin = new(call, isEnd: false);
-            begin.Partner = new Entry(call, isEnd: true) { Partner = begin };
-            entries.Add(begin);
-            entries.Add(begin.Partner);
+            CallEventNode startEvent = new(callIndex, isEnd: false);
+            startEvent.MatchingEvent = new CallEventNode(callIndex, isEnd: true) { MatchingEvent = startEvent };
+            entries.Add(startEvent);
+            entries.Add(startEvent.MatchingEvent);
         }
-        Entry last = _head;
+        CallEventNode last = _head;
         // Starts sort before ends, so a call that begins when another ends overlaps it.
-        foreach (Entry entry in entries.OrderBy(entry => entry.IsEnd ? _calls[entry.Call].Ended : _calls[entry.Call].Started)
+        foreach (CallEventNode entry in entries.OrderBy(entry => entry.IsEnd ? _calls[entry.CallIndex].Ended : _calls[entry.CallIndex].Started)
             .ThenBy(entry => entry.IsEnd))
         {
             (last.Next, entry.Previous) = (entry, last);
@@ -173,25 +174,25 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         }
     }
 
-    private struct Choice
+    private struct LinearizedCall
     {
-        public int Call;
-        public TState Before;
-        public Entry? Begin;
-        public int Pending;
+        public int CallIndex;
+        public TState StateBefore;
+        public CallEventNode? StartEvent;
+        public int PendingIndex;
     }
 
-    private sealed class Entry(int call, bool isEnd)
+    private sealed class CallEventNode(int callIndex, bool isEnd)
     {
-        public int Call => call;
+        public int CallIndex => callIndex;
 
         public bool IsEnd => isEnd;
 
-        public Entry? Partner { get; set; }
+        public CallEventNode? MatchingEvent { get; set; }
 
-        public Entry? Previous { get; set; }
+        public CallEventNode? Previous { get; set; }
 
-        public Entry? Next { get; set; }
+        public CallEventNode? Next { get; set; }
 
         public void Unlink()
         {

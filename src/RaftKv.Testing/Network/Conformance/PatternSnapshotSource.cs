@@ -13,7 +13,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
 {
     private const int BlockBytes = 64 * 1024;
 
-    private static readonly byte[] Block = MakeBlock();
+    private static readonly byte[] PatternBlock = CreatePatternBlock();
 
     private int _totalOpened;
     private int _openCount;
@@ -42,7 +42,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
         {
             int blockOffset = (int)(offset % BlockBytes);
             int count = Math.Min(destination.Length, BlockBytes - blockOffset);
-            Block.AsSpan(blockOffset, count).CopyTo(destination);
+            PatternBlock.AsSpan(blockOffset, count).CopyTo(destination);
             // Each block begins with its own number, so that no two are equal.
             BinaryPrimitives.WriteInt64LittleEndian(number, offset / BlockBytes * 31 + id);
             for (int i = blockOffset; i < number.Length && i - blockOffset < count; i++)
@@ -61,7 +61,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
         return new Reader(this);
     }
 
-    private static byte[] MakeBlock()
+    private static byte[] CreatePatternBlock()
     {
         byte[] block = new byte[BlockBytes];
         new SplittableRandom(1).NextBytes(block);

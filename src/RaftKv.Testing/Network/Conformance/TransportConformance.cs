@@ -47,7 +47,7 @@ public sealed class TransportConformance
 
     private readonly ITransportHarness _harness;
     private readonly SortedList<NodeId, ITransport> _transports = [];
-    private readonly SortedList<NodeId, TransportRecorder> _received = [];
+    private readonly SortedList<NodeId, TransportRecorder> _recorders = [];
 
     private TransportConformance(ITransportHarness harness) => _harness = harness;
 
@@ -72,17 +72,17 @@ public sealed class TransportConformance
         SplittableRandom random = new(5);
         foreach (int length in new[] { 0, 1, 1000, 70_000, 300_000, 3_000_000 })
         {
-            byte[] noise = new byte[length];
-            random.NextBytes(noise);
-            payloads.Add(noise);
+            byte[] randomBytes = new byte[length];
+            random.NextBytes(randomBytes);
+            payloads.Add(randomBytes);
             payloads.Add(new byte[length]);
         }
         // A transport may lose messages, so each is resent until it arrives.
         foreach (byte[] payload in payloads)
         {
             await WaitUntilAsync(
-                () => _received[Node2].Messages.OfType<AppendRequest>().Any(message => PayloadOf(message).SequenceEqual(payload)),
-                $"{payload.Length} bytes arrive", () => Send(Append(Node1, Node2, payload))).ConfigureAwait(false);
+                () => _recorders[Node2].Messages.OfType<AppendRequest>().Any(message => PayloadOf(message).SequenceEqual(payload)),
+                $"{payload.Length} bytes arrive", () => Send(NewAppendRequest(Node1, Node2, payload))).ConfigureAwait(false);
         }
     }
 
@@ -92,8 +92,8 @@ public sealed class TransportConformance
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node3).ConfigureAwait(false);
         await ExpectDeliveryAsync(Node3, Node1).ConfigureAwait(false);
-        foreach ((NodeId member, TransportRecorder received) in _received)
-            Require(received.Messages.All(message => message.To == member), $"member {member} receives only messages addressed to it");
+        foreach ((NodeId member, TransportRecorder recorder) in _recorders)
+            Require(recorder.Messages.All(message => message.To == member), $"member {member} receives only messages addressed to it");
     }
 
     private async Task TestUnknownPeers()
@@ -102,7 +102,7 @@ public sealed class TransportConformance
         Send(NewHeartbeat(Node1, new NodeId(9), 1));
         Send(NewHeartbeat(Node1, Node1, 1));
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
-        Require(_received[Node1].Messages.IsEmpty, "a message that a member sends to itself is dropped");
+        Require(_recorders[Node1].Messages.IsEmpty, "a message that a member sends to itself is dropped");
     }
 
     private async Task TestConcurrentSends()
@@ -117,7 +117,8 @@ public sealed class TransportConformance
                 Send(NewHeartbeat(Node1, Node2, sender * 1000 + i));
         }))).ConfigureAwait(false);
         await WaitUntilAsync(
-            () => _received[Node2].Messages.OfType<Heartbeat>().Count(beat => beat.Round is >= 1000 and < 5000) == Senders * MessagesPerSender,
+            () => _recorders[Node2].Messages.OfType<Heartbeat>()
+                .Count(heartbeat => heartbeat.Round is >= 1000 and < 5000) == Senders * MessagesPerSender,
             "all arrive").ConfigureAwait(false);
     }
 
@@ -138,7 +139,7 @@ public sealed class TransportConformance
             }).ConfigureAwait(false);
 
         bool HasReached(NodeId member, GroupId group, long minIndex) =>
-            _received[member].Progress.TryGetValue((Node1, group), out LogIndex known) && known.Value >= minIndex && known.Value <= applied + 100;
+            _recorders[member].Progress.TryGetValue((Node1, group), out LogIndex known) && known.Value >= minIndex && known.Value <= applied + 100;
     }
 
     private async Task TestMemberNotices()
@@ -146,7 +147,7 @@ public sealed class TransportConformance
         await StartAllAsync().ConfigureAwait(false);
         MemberNotice notice = new(Group, new LogIndex(12), true, new Configuration([Node1, Node3]));
         await WaitUntilAsync(
-            () => _received[Node2].Notices.Any(item => item.From == Node1 && item.Notice.Index == notice.Index
+            () => _recorders[Node2].Notices.Any(item => item.From == Node1 && item.Notice.Index == notice.Index
                 && item.Notice.Configuration.Voters.SequenceEqual(notice.Configuration.Voters)),
             "the notice arrives",
             () =>
@@ -154,7 +155,7 @@ public sealed class TransportConformance
                 _transports[Node1].SendMembers(Node2, notice);
                 _transports[Node1].Flush();
             }).ConfigureAwait(false);
-        Require(_received[Node3].Notices.IsEmpty, "no other member receives the notice");
+        Require(_recorders[Node3].Notices.IsEmpty, "no other member receives the notice");
     }
 
     private async Task TestRepairNotices()
@@ -163,10 +164,10 @@ public sealed class TransportConformance
         LogHole hole = new(new LogIndex(5), new LogIndex(6), new LogPosition(new Term(2), new LogIndex(7)));
         Entry[] entries = [new(new LogPosition(new Term(2), new LogIndex(5)), EntryKind.Command, new byte[100_000])];
         await WaitUntilAsync(
-            () => _received[Node2].Repairs.OfType<RepairAsk>().Any(request => request.Hole == hole && request.Group == Group)
-                && _received[Node2].Repairs.OfType<RepairAnswer>().Any(response => response.Hole == hole && response.Entries.Length == 1
+            () => _recorders[Node2].Repairs.OfType<RepairAsk>().Any(request => request.Hole == hole && request.Group == Group)
+                && _recorders[Node2].Repairs.OfType<RepairAnswer>().Any(response => response.Hole == hole && response.Entries.Length == 1
                     && response.Entries.Span[0].Position == entries[0].Position && response.Entries.Span[0].Payload.Length == 100_000)
-                && _received[Node2].Repairs.OfType<RepairWait>().Any(),
+                && _recorders[Node2].Repairs.OfType<RepairWait>().Any(),
             "the notices arrive",
             () =>
             {
@@ -175,7 +176,7 @@ public sealed class TransportConformance
                 _transports[Node1].SendRepair(Node2, new RepairWait(Group));
                 _transports[Node1].Flush();
             }).ConfigureAwait(false);
-        Require(_received[Node3].Repairs.IsEmpty, "no other member receives the notice");
+        Require(_recorders[Node3].Repairs.IsEmpty, "no other member receives the notice");
     }
 
     private async Task TestDatagrams()
@@ -183,7 +184,7 @@ public sealed class TransportConformance
         await StartAllAsync().ConfigureAwait(false);
         byte[] datagram = [.. Enumerable.Range(1, 300).Select(number => (byte)number)];
         await WaitUntilAsync(
-            () => _received[Node2].Datagrams.Any(item =>
+            () => _recorders[Node2].Datagrams.Any(item =>
                 item.From == Node1 && item.Group == Group && item.Datagram.Span.SequenceEqual(datagram)),
             "the datagram arrives",
             () =>
@@ -191,7 +192,7 @@ public sealed class TransportConformance
                 _transports[Node1].SendDatagram(Node2, Group, datagram);
                 _transports[Node1].Flush();
             }).ConfigureAwait(false);
-        Require(_received[Node3].Datagrams.IsEmpty, "no other member receives the datagram");
+        Require(_recorders[Node3].Datagrams.IsEmpty, "no other member receives the datagram");
     }
 
     private async Task TestAttestations()
@@ -200,9 +201,9 @@ public sealed class TransportConformance
         LogPosition position = new(new Term(3), new LogIndex(9));
         byte[] digest = [.. Enumerable.Range(1, 64).Select(number => (byte)number)];
         await WaitUntilAsync(
-            () => _received[Node2].Attestations.OfType<SliceNotice>().Any(slice => slice.Group == Group && slice.Position == position
+            () => _recorders[Node2].Attestations.OfType<SliceNotice>().Any(slice => slice.Group == Group && slice.Position == position
                     && slice.Incarnation == -5 && slice.Digest.IsEmpty)
-                && _received[Node2].Attestations.OfType<VerdictNotice>().Any(verdict => verdict.Group == Group
+                && _recorders[Node2].Attestations.OfType<VerdictNotice>().Any(verdict => verdict.Group == Group
                     && verdict.Position == position && verdict.Digest.Span.SequenceEqual(digest)),
             "the notices arrive",
             () =>
@@ -211,7 +212,7 @@ public sealed class TransportConformance
                 _transports[Node1].SendAttestation(Node2, new VerdictNotice(Group, position, digest));
                 _transports[Node1].Flush();
             }).ConfigureAwait(false);
-        Require(_received[Node3].Attestations.IsEmpty, "no other member receives the notice");
+        Require(_recorders[Node3].Attestations.IsEmpty, "no other member receives the notice");
     }
 
     private async Task TestStoppedPeer()
@@ -221,8 +222,8 @@ public sealed class TransportConformance
         // Send far more than a transport may queue. Every call must return, and the loss must be reported.
         byte[] payload = new byte[100_000];
         for (int i = 0; i < 2000; i++)
-            Send(Append(Node1, Node3, payload));
-        await WaitUntilAsync(() => _received[Node1].Unreachable > 0, "the peer is reported as unreachable").ConfigureAwait(false);
+            Send(NewAppendRequest(Node1, Node3, payload));
+        await WaitUntilAsync(() => _recorders[Node1].Unreachable > 0, "the peer is reported as unreachable").ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
     }
 
@@ -232,7 +233,7 @@ public sealed class TransportConformance
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
         await StopAsync(Node2).ConfigureAwait(false);
         await WaitUntilAsync(
-            () => _received[Node1].Unreachable > 0, "the peer is reported as unreachable", () =>
+            () => _recorders[Node1].Unreachable > 0, "the peer is reported as unreachable", () =>
                 Send(NewHeartbeat(Node1, Node2, 1))).ConfigureAwait(false);
         await StartAsync(Node2).ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
@@ -243,13 +244,13 @@ public sealed class TransportConformance
     {
         await StartAllAsync().ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
-        _received[Node2].CloseDoor();
+        _recorders[Node2].CloseDoor();
         byte[] payload = new byte[100_000];
         for (int i = 0; i < 2000; i++)
-            Send(Append(Node1, Node2, payload));
+            Send(NewAppendRequest(Node1, Node2, payload));
         await ExpectDeliveryAsync(Node1, Node3).ConfigureAwait(false);
         await ExpectDeliveryAsync(Node3, Node1).ConfigureAwait(false);
-        _received[Node2].OpenDoor();
+        _recorders[Node2].OpenDoor();
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
     }
 
@@ -260,7 +261,7 @@ public sealed class TransportConformance
         _transports[Node1].UpdatePeers(Peers(Node1, Node3));
         Send(NewHeartbeat(Node1, Node2, 4000));
         await ExpectDeliveryAsync(Node1, Node3).ConfigureAwait(false);
-        Require(!_received[Node2].Messages.OfType<Heartbeat>().Any(beat => beat.Round == 4000), "a removed peer receives no messages");
+        Require(!_recorders[Node2].Messages.OfType<Heartbeat>().Any(heartbeat => heartbeat.Round == 4000), "a removed peer receives no messages");
         _transports[Node1].UpdatePeers(Peers(Node1, Node2, Node3));
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
         await ExpectDeliveryAsync(Node2, Node1).ConfigureAwait(false);
@@ -270,10 +271,10 @@ public sealed class TransportConformance
     {
         await StartAllAsync().ConfigureAwait(false);
         await ExpectDeliveryAsync(Node1, Node2).ConfigureAwait(false);
-        int unreachableBefore = _received[Node1].Unreachable;
+        int unreachableBefore = _recorders[Node1].Unreachable;
         _transports[Node2].UpdatePeers(Peers(Node2, Node3));
         await WaitUntilAsync(
-            () => _received[Node1].Unreachable > unreachableBefore, "the sender is notified that the peer is unreachable", () =>
+            () => _recorders[Node1].Unreachable > unreachableBefore, "the sender is notified that the peer is unreachable", () =>
                 Send(NewHeartbeat(Node1, Node2, 1)))
             .ConfigureAwait(false);
         // Use a new round number, because earlier messages may still be in flight.
@@ -281,7 +282,8 @@ public sealed class TransportConformance
             Send(NewHeartbeat(Node1, Node2, 4001));
         await ExpectDeliveryAsync(Node1, Node3).ConfigureAwait(false);
         Require(
-            !_received[Node2].Messages.OfType<Heartbeat>().Any(beat => beat.Round == 4001), "messages from a member that is not a peer are dropped");
+            !_recorders[Node2].Messages.OfType<Heartbeat>().Any(heartbeat => heartbeat.Round == 4001),
+            "messages from a member that is not a peer are dropped");
         await ExpectDeliveryAsync(Node3, Node2).ConfigureAwait(false);
     }
 
@@ -289,7 +291,7 @@ public sealed class TransportConformance
     {
         foreach (long length in new long[] { 0, 1, 5_000_001 })
         {
-            PatternSnapshotSource source = Source(length);
+            PatternSnapshotSource source = CreateSnapshotSource(length);
             await StartAllAsync(source).ConfigureAwait(false);
             PatternSnapshotSink sink = Fetch(Group);
             await ExpectFetchEndAsync(sink, null).ConfigureAwait(false);
@@ -303,7 +305,7 @@ public sealed class TransportConformance
 
     private async Task TestConcurrentSnapshots()
     {
-        await StartAllAsync(Source(2_000_000)).ConfigureAwait(false);
+        await StartAllAsync(CreateSnapshotSource(2_000_000)).ConfigureAwait(false);
         PatternSnapshotSink[] sinks = [Fetch(Group), Fetch(default), Fetch(new GroupId(8))];
         foreach (PatternSnapshotSink sink in sinks)
             await ExpectFetchEndAsync(sink, null).ConfigureAwait(false);
@@ -311,7 +313,7 @@ public sealed class TransportConformance
 
     private async Task TestFetchResume()
     {
-        PatternSnapshotSource source = Source(3_000_000);
+        PatternSnapshotSource source = CreateSnapshotSource(3_000_000);
         await StartAllAsync(source).ConfigureAwait(false);
         PatternSnapshotSink first = new() { Writing = end => _ = end > 2_000_000 ? throw new TransportFaultException("full") : end };
         Fetch(Group, first);
@@ -325,7 +327,7 @@ public sealed class TransportConformance
 
     private async Task TestSourceRestart()
     {
-        await StartAllAsync(Source(8_000_000)).ConfigureAwait(false);
+        await StartAllAsync(CreateSnapshotSource(8_000_000)).ConfigureAwait(false);
         PatternSnapshotSink sink = new();
         using SemaphoreSlim paused = new(0);
         using SemaphoreSlim resume = new(0);
@@ -342,13 +344,13 @@ public sealed class TransportConformance
         Task stopping = StopAsync(Node2);
         resume.Release(int.MaxValue / 2);
         await stopping.ConfigureAwait(false);
-        await StartAsync(Node2, Source(8_000_000)).ConfigureAwait(false);
+        await StartAsync(Node2, CreateSnapshotSource(8_000_000)).ConfigureAwait(false);
         await ExpectFetchEndAsync(sink, null).ConfigureAwait(false);
     }
 
     private async Task TestMissingSnapshot()
     {
-        await StartAllAsync(Source(1)).ConfigureAwait(false);
+        await StartAllAsync(CreateSnapshotSource(1)).ConfigureAwait(false);
         PatternSnapshotSink sink = new();
         _transports[Node1].FetchSnapshot(Group, new SnapshotOrder(Node2, Position(11), WithoutState: false), sink);
         await ExpectFetchEndAsync(sink, "2").ConfigureAwait(false);
@@ -359,7 +361,7 @@ public sealed class TransportConformance
 
     private async Task TestUnreadableSnapshot()
     {
-        PatternSnapshotSource source = Source(3_000_000);
+        PatternSnapshotSource source = CreateSnapshotSource(3_000_000);
         source.Reading = offset => _ = offset > 0 ? throw new IOException("bad sector") : offset;
         await StartAllAsync(source).ConfigureAwait(false);
         await ExpectFetchEndAsync(Fetch(Group), "bad sector").ConfigureAwait(false);
@@ -368,7 +370,7 @@ public sealed class TransportConformance
 
     private async Task TestFetchCancellation()
     {
-        PatternSnapshotSource source = Source(long.MaxValue / 2);
+        PatternSnapshotSource source = CreateSnapshotSource(long.MaxValue / 2);
         await StartAllAsync(source).ConfigureAwait(false);
         PatternSnapshotSink first = Fetch(Group);
         await WaitUntilAsync(() => first.Begins.Count > 0, "the first fetch has started").ConfigureAwait(false);
@@ -382,14 +384,14 @@ public sealed class TransportConformance
         await ExpectFetchEndAsync(third, "").ConfigureAwait(false);
     }
 
-    private static PatternSnapshotSource Source(long length) => new(3, Position(10), length);
+    private static PatternSnapshotSource CreateSnapshotSource(long length) => new(3, Position(10), length);
 
     private static LogPosition Position(long index) => new(new Term(2), new LogIndex(index));
 
     private static Heartbeat NewHeartbeat(NodeId from, NodeId to, long round) =>
         new() { Header = new(Group, from, to, new Term(1)), Commit = LogIndex.Zero, Round = round };
 
-    private static AppendRequest Append(NodeId from, NodeId to, byte[] payload) => new()
+    private static AppendRequest NewAppendRequest(NodeId from, NodeId to, byte[] payload) => new()
     {
         Header = new(Group, from, to, new Term(2)),
         Previous = Position(9),
@@ -426,9 +428,9 @@ public sealed class TransportConformance
     // Expects the fetch to fail with a reason that contains the given text, or to succeed if the text is null.
     private static async Task ExpectFetchEndAsync(PatternSnapshotSink sink, string? reason)
     {
-        string? ended = await sink.Ended.WaitAsync(WaitTimeout, TimeProvider.System).ConfigureAwait(false);
-        bool isExpected = reason is null ? ended is null : ended?.Contains(reason, StringComparison.Ordinal) == true;
-        Require(isExpected, $"a fetch ends with \"{reason}\" (it ended with \"{ended}\")");
+        string? failureReason = await sink.Ended.WaitAsync(WaitTimeout, TimeProvider.System).ConfigureAwait(false);
+        bool isExpected = reason is null ? failureReason is null : failureReason?.Contains(reason, StringComparison.Ordinal) == true;
+        Require(isExpected, $"a fetch ends with \"{reason}\" (it ended with \"{failureReason}\")");
     }
 
     private async Task StartAllAsync(ISnapshotSource? node2Snapshots = null)
@@ -440,10 +442,10 @@ public sealed class TransportConformance
 
     private async Task StartAsync(NodeId member, ISnapshotSource? snapshots = null)
     {
-        TransportRecorder received = new();
-        ITransport transport = await _harness.StartAsync(member, received, snapshots).ConfigureAwait(false);
+        TransportRecorder recorder = new();
+        ITransport transport = await _harness.StartAsync(member, recorder, snapshots).ConfigureAwait(false);
         transport.UpdatePeers(Peers(Node1, Node2, Node3));
-        (_transports[member], _received[member]) = (transport, received);
+        (_transports[member], _recorders[member]) = (transport, recorder);
     }
 
     private async Task StopAsync(NodeId member)
@@ -472,9 +474,9 @@ public sealed class TransportConformance
 
     private async Task ExpectDeliveryAsync(NodeId from, NodeId to)
     {
-        long round = 5000 + _received[to].Messages.Count;
+        long round = 5000 + _recorders[to].Messages.Count;
         await WaitUntilAsync(
-            () => _received[to].Messages.OfType<Heartbeat>().Any(beat => beat.From == from && beat.Round == round),
+            () => _recorders[to].Messages.OfType<Heartbeat>().Any(heartbeat => heartbeat.From == from && heartbeat.Round == round),
             $"member {to} receives a message from member {from}", () => Send(NewHeartbeat(from, to, round))).ConfigureAwait(false);
     }
 }

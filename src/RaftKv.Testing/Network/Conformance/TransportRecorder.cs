@@ -10,8 +10,8 @@ namespace RaftKv.Testing.Network;
 /// <summary>Records everything that a transport delivers.</summary>
 public sealed class TransportRecorder : ITransportReceiver
 {
-    private volatile TaskCompletionSource? _closed;
-    private int _unreachable;
+    private volatile TaskCompletionSource? _resumeSignal;
+    private int _unreachableCount;
 
     /// <summary>The messages, in arrival order.</summary>
     public ConcurrentQueue<Message> Messages { get; } = new();
@@ -32,13 +32,13 @@ public sealed class TransportRecorder : ITransportReceiver
     public ConcurrentQueue<RepairNotice> Repairs { get; } = new();
 
     /// <summary>How often the transport reported a peer as unreachable.</summary>
-    public int Unreachable => Volatile.Read(ref _unreachable);
+    public int Unreachable => Volatile.Read(ref _unreachableCount);
 
     /// <summary>Stops accepting messages until <see cref="OpenDoor"/>, like an overloaded node.</summary>
-    public void CloseDoor() => _closed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+    public void CloseDoor() => _resumeSignal = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Accepts messages again.</summary>
-    public void OpenDoor() => _closed?.TrySetResult();
+    public void OpenDoor() => _resumeSignal?.TrySetResult();
 
     /// <inheritdoc/>
     public async ValueTask ReceiveAsync(IReadOnlyList<Message> messages, CancellationToken stopping)
@@ -46,8 +46,8 @@ public sealed class TransportRecorder : ITransportReceiver
         ArgumentNullException.ThrowIfNull(messages);
         foreach (Message message in messages)
             Messages.Enqueue(message);
-        if (_closed is { } closed)
-            await closed.Task.WaitAsync(stopping).ConfigureAwait(false);
+        if (_resumeSignal is { } resumeSignal)
+            await resumeSignal.Task.WaitAsync(stopping).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -71,5 +71,5 @@ public sealed class TransportRecorder : ITransportReceiver
     }
 
     /// <inheritdoc/>
-    public void PeerUnreachable(NodeId peer) => Interlocked.Increment(ref _unreachable);
+    public void PeerUnreachable(NodeId peer) => Interlocked.Increment(ref _unreachableCount);
 }

@@ -49,7 +49,7 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
             await foreach (Func<MemoryTransport, CancellationToken, ValueTask> deliver
                 in _queue.Reader.ReadAllAsync(stopping).ConfigureAwait(false))
             {
-                if (network.Find(from.Self, to) is { } member)
+                if (network.FindReachable(from.Self, to) is { } member)
                     await deliver(member, stopping).ConfigureAwait(false);
                 else
                     from.Receiver.PeerUnreachable(to);

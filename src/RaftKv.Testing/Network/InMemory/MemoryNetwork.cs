@@ -39,8 +39,8 @@ public sealed class MemoryNetwork(TimeProvider? time = null)
     internal void Close(MemoryTransport transport) => _members.TryRemove(KeyValuePair.Create(transport.Self, transport));
 
     // Returns the receiver's transport if it is open, has the sender as a peer, and is reachable.
-    internal MemoryTransport? Find(NodeId from, NodeId to) =>
+    internal MemoryTransport? FindReachable(NodeId from, NodeId to) =>
         !_cutLinks.ContainsKey((from, to)) && _members.TryGetValue(to, out MemoryTransport? member) && member.IsPeer(from) ? member : null;
 
-    internal MemoryTransport? FindBothWays(NodeId from, NodeId to) => _cutLinks.ContainsKey((to, from)) ? null : Find(from, to);
+    internal MemoryTransport? FindMutuallyReachable(NodeId from, NodeId to) => _cutLinks.ContainsKey((to, from)) ? null : FindReachable(from, to);
 }

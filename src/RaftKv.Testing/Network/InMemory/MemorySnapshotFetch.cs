@@ -5,9 +5,9 @@ namespace RaftKv.Testing.Network;
 
 /// <summary>One snapshot fetch over a <see cref="MemoryNetwork"/>. Like the real transport, it resumes after interruptions.</summary>
 internal sealed class MemorySnapshotFetch(
-    MemoryNetwork network, MemoryTransport to, GroupId group, SnapshotOrder order, ISnapshotSink sink, TimeProvider time)
+    MemoryNetwork network, MemoryTransport to, GroupId group, SnapshotOrder request, ISnapshotSink sink, TimeProvider time)
 {
-    private const int PieceBytes = 64 * 1024;
+    private const int ChunkBytes = 64 * 1024;
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
@@ -38,52 +38,52 @@ internal sealed class MemorySnapshotFetch(
     // Returns null on success, or the reason for the failure.
     private async Task<string?> FetchAsync(CancellationToken stopping)
     {
-        long progressAt = time.GetTimestamp();
-        while (time.GetElapsedTime(progressAt) < StallTimeout)
+        long lastProgressAt = time.GetTimestamp();
+        while (time.GetElapsedTime(lastProgressAt) < StallTimeout)
         {
             long bytesBefore = _received.Bytes;
-            if (network.FindBothWays(to.Self, order.From) is { } member)
+            if (network.FindMutuallyReachable(to.Self, request.From) is { } member)
             {
-                (bool isFinished, string? reason) = Transfer(member, stopping);
+                (bool isFinished, string? reason) = TransferSnapshot(member, stopping);
                 if (isFinished)
                     return reason;
             }
             if (_received.Bytes > bytesBefore)
-                progressAt = time.GetTimestamp();
+                lastProgressAt = time.GetTimestamp();
             await Task.Delay(RetryPause, time, stopping).ConfigureAwait(false);
         }
         return $"nothing has come for {StallTimeout}";
     }
 
-    private (bool IsOver, string? Reason) Transfer(MemoryTransport member, CancellationToken stopping)
+    private (bool IsOver, string? Reason) TransferSnapshot(MemoryTransport member, CancellationToken stopping)
     {
         SnapshotDescription? description;
         try
         {
-            description = member.Snapshots.Open(to.Self, group, order.AtLeast, _received);
+            description = member.Snapshots.Open(to.Self, group, request.AtLeast, _received);
         }
         catch (Exception e)
         {
-            return (true, $"member {order.From} refused: {e.Message}");
+            return (true, $"member {request.From} refused: {e.Message}");
         }
         if (description is null)
-            return (true, $"member {order.From} refused: there is no state here that includes {order.AtLeast}");
+            return (true, $"member {request.From} refused: there is no state here that includes {request.AtLeast}");
         if (description.Id != _received.Id)
             _received = new SnapshotHolding(description.Id, 0);
         sink.Begin(description, _received.Bytes);
-        byte[] piece = new byte[PieceBytes];
-        while (network.FindBothWays(to.Self, order.From) == member)
+        byte[] chunk = new byte[ChunkBytes];
+        while (network.FindMutuallyReachable(to.Self, request.From) == member)
         {
             stopping.ThrowIfCancellationRequested();
             int? count;
             try
             {
-                count = member.Snapshots.Read(to.Self, group, description.Id, _received.Bytes, piece);
+                count = member.Snapshots.Read(to.Self, group, description.Id, _received.Bytes, chunk);
             }
             catch (Exception e)
             {
                 member.Snapshots.Close(to.Self, group);
-                return (true, $"member {order.From} refused: its state cannot be read: {e.Message}");
+                return (true, $"member {request.From} refused: its state cannot be read: {e.Message}");
             }
             if (count is null)
                 return (false, null);
@@ -93,7 +93,7 @@ internal sealed class MemorySnapshotFetch(
                 member.Snapshots.Close(to.Self, group);
                 return (true, null);
             }
-            sink.Write(_received.Bytes, piece.AsSpan(0, count.Value));
+            sink.Write(_received.Bytes, chunk.AsSpan(0, count.Value));
             _received = _received with { Bytes = _received.Bytes + count.Value };
         }
         return (false, null);

@@ -11,7 +11,7 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(60);
 
     private readonly Lock _lock = new();
-    private readonly SortedList<(NodeId Peer, GroupId Group), (ISnapshotReader Reader, long UsedAt)> _open = [];
+    private readonly SortedList<(NodeId Peer, GroupId Group), (ISnapshotReader Reader, long UsedAt)> _openSnapshots = [];
 
     /// <summary>Returns the snapshot that the peer has begun to fetch, or else opens the newest one. Returns null if there is none.</summary>
     public SnapshotDescription? Open(NodeId peer, GroupId group, LogPosition atLeast, SnapshotHolding received)
@@ -19,7 +19,7 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
         lock (_lock)
         {
             CloseUnused();
-            if (_open.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) existing))
+            if (_openSnapshots.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) existing))
             {
                 SnapshotDescription description = existing.Reader.Description;
                 if (received.Bytes > 0 && description.Id == received.Id && description.Position.Index >= atLeast.Index)
@@ -28,7 +28,7 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
             }
             ISnapshotReader? opened = source?.Open(group, atLeast);
             if (opened is not null)
-                _open.Add((peer, group), (opened, time.GetTimestamp()));
+                _openSnapshots.Add((peer, group), (opened, time.GetTimestamp()));
             return opened?.Description;
         }
     }
@@ -38,9 +38,9 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     {
         lock (_lock)
         {
-            if (!_open.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) entry) || entry.Reader.Description.Id != id)
+            if (!_openSnapshots.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) entry) || entry.Reader.Description.Id != id)
                 return null;
-            _open[(peer, group)] = (entry.Reader, time.GetTimestamp());
+            _openSnapshots[(peer, group)] = (entry.Reader, time.GetTimestamp());
             return entry.Reader.Read(offset, destination);
         }
     }
@@ -49,7 +49,7 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     {
         lock (_lock)
         {
-            if (_open.Remove((peer, group), out (ISnapshotReader Reader, long UsedAt) entry))
+            if (_openSnapshots.Remove((peer, group), out (ISnapshotReader Reader, long UsedAt) entry))
                 entry.Reader.Dispose();
         }
     }
@@ -58,15 +58,15 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     {
         lock (_lock)
         {
-            foreach ((ISnapshotReader reader, _) in _open.Values)
+            foreach ((ISnapshotReader reader, _) in _openSnapshots.Values)
                 reader.Dispose();
-            _open.Clear();
+            _openSnapshots.Clear();
         }
     }
 
     private void CloseUnused()
     {
-        foreach (((NodeId peer, GroupId group), (_, long usedAt)) in _open.ToList())
+        foreach (((NodeId peer, GroupId group), (_, long usedAt)) in _openSnapshots.ToList())
         {
             if (time.GetElapsedTime(usedAt) >= IdleTimeout)
                 Close(peer, group);

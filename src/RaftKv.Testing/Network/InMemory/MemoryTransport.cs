@@ -47,7 +47,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
             Dictionary<NodeId, LogFormatRange> supported = [];
             foreach (NodeId peer in _links.Keys)
             {
-                if (_network.Find(Self, peer)?.Receiver.Formats is { } formats)
+                if (_network.FindReachable(Self, peer)?.Receiver.Formats is { } formats)
                     supported.Add(peer, formats);
             }
             Dictionary<NodeId, LogFormatRange> cached = _peerFormats;

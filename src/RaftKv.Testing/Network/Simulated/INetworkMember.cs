@@ -12,7 +12,7 @@ internal interface INetworkMember
     bool ServesSnapshots { get; }
 
     /// <summary>Opens a snapshot asynchronously, and calls one of the callbacks. The reader is null if no snapshot includes the position.</summary>
-    void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed);
+    void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> onOpened, Action onFailed);
 
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
     void PostInput(NodeInput input);
@@ -27,5 +27,5 @@ internal interface INetworkMember
     void ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram);
 
     /// <summary>Runs work that reads this member's disk on behalf of another.</summary>
-    void Serve(Action work);
+    void RunForPeer(Action work);
 }

@@ -8,7 +8,7 @@ internal sealed class InFlightMessage
     private byte[] _bytes = new byte[256];
     private int _length;
 
-    public InFlightMessage(Action<InFlightMessage> arrive) => Arrive = () => arrive(this);
+    public InFlightMessage(Action<InFlightMessage> arrive) => ArrivalCallback = () => arrive(this);
 
     public NodeId From { get; private set; }
 
@@ -17,7 +17,7 @@ internal sealed class InFlightMessage
     public ReadOnlySpan<byte> Bytes => _bytes.AsSpan(0, _length);
 
     /// <summary>The arrival callback. It is created once, so that scheduling a message allocates nothing.</summary>
-    public Action Arrive { get; }
+    public Action ArrivalCallback { get; }
 
     public void Fill(NodeId from, NodeId to, ReadOnlySpan<byte> bytes)
     {

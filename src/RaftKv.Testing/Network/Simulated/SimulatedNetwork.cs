@@ -20,12 +20,12 @@ public sealed class SimulatedNetwork
     private readonly EventQueue _events;
     private readonly SplittableRandom _random;
     private readonly TraceHash _trace;
-    private readonly Func<NodeId, INetworkMember> _member;
+    private readonly Func<NodeId, INetworkMember> _getMember;
     private readonly HashSet<(NodeId From, NodeId To)> _cutLinks = [];
-    private readonly HashSet<(NodeId From, NodeId To)> _rejected = [];
-    private readonly SortedDictionary<(NodeId From, NodeId To), List<Action>> _clogged = [];
+    private readonly HashSet<(NodeId From, NodeId To)> _firewalledLinks = [];
+    private readonly SortedDictionary<(NodeId From, NodeId To), List<Action>> _deferredMessagesByLink = [];
     private readonly SortedList<(NodeId To, GroupId Group), SimulatedSnapshotFetch> _fetches = [];
-    private readonly ArrayBufferWriter<byte> _wire = new(1024);
+    private readonly ArrayBufferWriter<byte> _encodeBuffer = new(1024);
     private readonly Stack<InFlightMessage> _messagePool = new();
 
     internal SimulatedNetwork(EventQueue events, SplittableRandom random, TraceHash trace, Func<NodeId, INetworkMember> member)
@@ -33,9 +33,9 @@ public sealed class SimulatedNetwork
         _events = events;
         _random = random;
         _trace = trace;
-        _member = member;
+        _getMember = member;
         OpenSnapshots = new SimulatedSnapshotRegistry(events);
-        Bandwidth = new LinkBandwidth(events);
+        Bandwidth = new LinkBandwidthLimiter(events);
     }
 
     /// <summary>How messages are treated from now on.</summary>
@@ -45,14 +45,15 @@ public sealed class SimulatedNetwork
     internal (NodeId Member, NodeId Only)? Quarantine { get; set; }
 
     /// <summary>Whether any link is cut, clogged, lossy or slow.</summary>
-    internal bool HasFaults => _cutLinks.Count + _rejected.Count + _clogged.Count > 0 || Quarantine is not null || Bandwidth.IsLimited
+    internal bool HasFaults => _cutLinks.Count + _firewalledLinks.Count + _deferredMessagesByLink.Count > 0 || Quarantine is not null
+        || Bandwidth.IsLimited
         || Faults.LossChance + Faults.RepeatChance + Faults.LateChance + Faults.CorruptChance > 0
         || Faults.DelayMicrosMax > NetworkFaults.None.DelayMicrosMax;
 
     /// <summary>If set, decides whether a member may send its snapshot to another.</summary>
     internal Func<NodeId, NodeId, bool>? MaySendSnapshot { get; set; }
 
-    internal LinkBandwidth Bandwidth { get; }
+    internal LinkBandwidthLimiter Bandwidth { get; }
 
     /// <summary>The number of messages that arrived.</summary>
     public long Delivered { get; private set; }
@@ -77,42 +78,43 @@ public sealed class SimulatedNetwork
     }
 
     /// <summary>Holds back all traffic from one member to another. <see cref="Heal"/> delivers it all at once.</summary>
-    public void Clog(NodeId from, NodeId to) => _clogged.TryAdd((from, to), []);
+    public void Clog(NodeId from, NodeId to) => _deferredMessagesByLink.TryAdd((from, to), []);
 
     /// <summary>Restores every link, and delivers the messages that were held back.</summary>
     public void Heal()
     {
         _cutLinks.Clear();
-        _rejected.Clear();
-        foreach (Action arrive in _clogged.Values.SelectMany(delayed => delayed))
-            _events.After(0, arrive);
-        _clogged.Clear();
+        _firewalledLinks.Clear();
+        foreach (Action arrive in _deferredMessagesByLink.Values.SelectMany(delayed => delayed))
+            _events.ScheduleAfter(0, arrive);
+        _deferredMessagesByLink.Clear();
     }
 
     /// <summary>
     /// Simulates the end of a process whose machine stays up. Its connection to a member closes, and new ones are refused while it is down.
     /// </summary>
     /// <remarks>As with TCP, the connection closes after its last message. Only a late message can arrive afterwards.</remarks>
-    internal void Close(NodeId ended, NodeId other, Func<bool> isDown) => _events.After(
+    internal void CloseConnectionOnExit(NodeId exitedMember, NodeId other, Func<bool> isDown) => _events.ScheduleAfter(
         Faults.DelayMicrosMax,
-        () => Redial(isDown, RedialMicrosMin, () => Transmit(ended, other, () => _member(other).PostInput(new PeerGoneInput(ended)))));
+        () =>
+            Redial(isDown, RedialMicrosMin, () => Transmit(exitedMember, other, () => _getMember(other).PostInput(new PeerGoneInput(exitedMember)))));
 
     /// <summary>A firewall rejects all traffic between two members until <see cref="Heal"/>. To each, the other's process seems to be gone.</summary>
-    internal void Reject(NodeId first, NodeId other)
+    internal void RejectConnections(NodeId first, NodeId other)
     {
         foreach ((NodeId from, NodeId to) in new[] { (first, other), (other, first) })
         {
             Cut(from, to);
-            if (_rejected.Add((from, to)))
-                Redial(() => _rejected.Contains((from, to)), RedialMicrosMin, () => _member(to).PostInput(new PeerGoneInput(from)));
+            if (_firewalledLinks.Add((from, to)))
+                Redial(() => _firewalledLinks.Contains((from, to)), RedialMicrosMin, () => _getMember(to).PostInput(new PeerGoneInput(from)));
         }
     }
 
     internal void Send(Message message)
     {
-        _wire.ResetWrittenCount();
-        MessageCodec.Write(message, _wire);
-        ReadOnlySpan<byte> bytes = _wire.WrittenSpan;
+        _encodeBuffer.ResetWrittenCount();
+        MessageCodec.Write(message, _encodeBuffer);
+        ReadOnlySpan<byte> bytes = _encodeBuffer.WrittenSpan;
         _trace.Add(_events.NowMicros, message.From.Value, message.To.Value, bytes.Length);
         _trace.Add(bytes);
         if (_random.Chance(Faults.CorruptChance))
@@ -120,57 +122,57 @@ public sealed class SimulatedNetwork
             DecodeCorrupted([.. bytes]);
             return;
         }
-        if (Bandwidth.Enqueue(message.From, message.To, bytes.Length) is not { } queued)
+        if (Bandwidth.Enqueue(message.From, message.To, bytes.Length) is not { } queueDelayMicros)
         {
             Lost++;
             return;
         }
-        for (int copies = DrawCopyCount(); copies > 0; copies--)
+        for (int copies = RandomDeliveryCount(); copies > 0; copies--)
         {
-            if (IsLost())
+            if (DropAtRandom())
                 continue;
             if (!_messagePool.TryPop(out InFlightMessage? packet))
                 packet = new InFlightMessage(Arrive);
             packet.Fill(message.From, message.To, bytes);
-            _events.After(queued + Delay(), packet.Arrive);
+            _events.ScheduleAfter(queueDelayMicros + RandomDelayMicros(), packet.ArrivalCallback);
         }
     }
 
     internal void SendProgress(NodeId from, NodeId to, GroupId group, LogIndex applied)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, applied.Value);
-        Transmit(from, to, () => _member(to).PostInput(group, new PeerAppliedInput(from, applied)));
+        Transmit(from, to, () => _getMember(to).PostInput(group, new PeerAppliedInput(from, applied)));
     }
 
     internal void SendMembers(NodeId from, NodeId to, MemberNotice notice)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, notice.Index.Value);
-        Transmit(from, to, () => _member(to).PostInput(notice.Group, new MembersHeardInput(from, notice)));
+        Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new MembersHeardInput(from, notice)));
     }
 
     internal void SendRepair(NodeId from, NodeId to, RepairNotice notice)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, notice is RepairAnswer response ? response.Entries.Length : -1);
-        Transmit(from, to, () => _member(to).PostInput(notice.Group, new RepairHeardInput(from, notice)));
+        Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new RepairHeardInput(from, notice)));
     }
 
     internal void SendAttestation(NodeId from, NodeId to, AttestationNotice notice)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, notice.Position.Index.Value);
-        Transmit(from, to, () => _member(to).PostInput(notice.Group, new AttestationHeardInput(from, notice)));
+        Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new AttestationHeardInput(from, notice)));
     }
 
     internal void SendDatagram(NodeId from, NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, datagram.Length);
-        Transmit(from, to, () => _member(to).ReceiveDatagram(from, group, datagram));
+        Transmit(from, to, () => _getMember(to).ReceiveDatagram(from, group, datagram));
     }
 
     /// <summary>Starts a snapshot fetch. The sink's calls run as work of the receiving member.</summary>
-    internal void Fetch(NodeId to, GroupId group, SnapshotOrder order, ISnapshotSink sink, Action<Action> run)
+    internal void StartSnapshotFetch(NodeId to, GroupId group, SnapshotOrder request, ISnapshotSink sink, Action<Action> runOnReceiver)
     {
         StopFetching(to, group);
-        SimulatedSnapshotFetch fetch = new(this, _events, to, group, order, sink, run);
+        SimulatedSnapshotFetch fetch = new(this, _events, to, group, request, sink, runOnReceiver);
         _fetches[(to, group)] = fetch;
         fetch.Start();
     }
@@ -189,7 +191,7 @@ public sealed class SimulatedNetwork
     {
         foreach ((NodeId To, GroupId Group) key in _fetches.Keys.Where(key => key.To == member).ToList())
             _fetches.Remove(key);
-        OpenSnapshots.Forget(member);
+        OpenSnapshots.RemoveSnapshotsOf(member);
     }
 
     internal SimulatedSnapshotRegistry OpenSnapshots { get; }
@@ -204,10 +206,10 @@ public sealed class SimulatedNetwork
     }
 
     /// <summary>Simulates one exchange on a connection. After a message's delay, it either succeeds or breaks the connection.</summary>
-    internal void Exchange(NodeId from, NodeId to, int bytes, Action onSuccess, Action onFailure)
+    internal void SimulateRoundTrip(NodeId from, NodeId to, int bytes, Action onSuccess, Action onFailure)
     {
         bool isLost = _random.Chance(Faults.LossChance);
-        _events.After(Bandwidth.TransferMicros(from, to, bytes) + Delay(), () =>
+        _events.ScheduleAfter(Bandwidth.TransferMicros(from, to, bytes) + RandomDelayMicros(), () =>
         {
             if (isLost || _cutLinks.Contains((from, to)) || _cutLinks.Contains((to, from)))
                 onFailure();
@@ -217,11 +219,11 @@ public sealed class SimulatedNetwork
     }
 
     /// <summary>Runs work on the member that serves a snapshot. Returns false if that member is not serving.</summary>
-    internal bool Serve(NodeId from, Action<INetworkMember> work)
+    internal bool TryRunOnSnapshotSource(NodeId from, Action<INetworkMember> work)
     {
         bool served = false;
-        INetworkMember member = _member(from);
-        member.Serve(() =>
+        INetworkMember member = _getMember(from);
+        member.RunForPeer(() =>
         {
             if (!member.ServesSnapshots)
                 return;
@@ -236,14 +238,14 @@ public sealed class SimulatedNetwork
         if (!isRefused())
             return;
         onRefused();
-        _events.After(pauseMicros, () => Redial(isRefused, Math.Min(2 * pauseMicros, RedialMicrosMax), onRefused));
+        _events.ScheduleAfter(pauseMicros, () => Redial(isRefused, Math.Min(2 * pauseMicros, RedialMicrosMax), onRefused));
     }
 
     private bool IsQuarantined(NodeId from, NodeId to) => Quarantine is { } quarantine && (from == quarantine.Member || to == quarantine.Member);
 
-    private int DrawCopyCount() => _random.Chance(Faults.RepeatChance) ? 2 : 1;
+    private int RandomDeliveryCount() => _random.Chance(Faults.RepeatChance) ? 2 : 1;
 
-    private bool IsLost()
+    private bool DropAtRandom()
     {
         bool isLost = _random.Chance(Faults.LossChance);
         Lost += isLost ? 1 : 0;
@@ -252,14 +254,14 @@ public sealed class SimulatedNetwork
 
     private void Transmit(NodeId from, NodeId to, Action arrive)
     {
-        for (int copies = DrawCopyCount(); copies > 0; copies--)
+        for (int copies = RandomDeliveryCount(); copies > 0; copies--)
         {
-            if (!IsLost())
-                _events.After(Delay(), () => Arrive(from, to, arrive));
+            if (!DropAtRandom())
+                _events.ScheduleAfter(RandomDelayMicros(), () => Arrive(from, to, arrive));
         }
     }
 
-    private long Delay()
+    private long RandomDelayMicros()
     {
         long delay = Faults.DelayMicrosMin + _random.Next(Faults.DelayMicrosMax - Faults.DelayMicrosMin + 1);
         if (_random.Chance(Faults.LateChance))
@@ -275,7 +277,7 @@ public sealed class SimulatedNetwork
 
     private void Arrive(InFlightMessage packet)
     {
-        if (TryDefer(packet.From, packet.To, packet.Arrive))
+        if (TryDefer(packet.From, packet.To, packet.ArrivalCallback))
             return;
         if (CheckLink(packet.From, packet.To))
             Deliver(packet);
@@ -284,7 +286,8 @@ public sealed class SimulatedNetwork
 
     private bool TryDefer(NodeId from, NodeId to, Action arrive)
     {
-        if (_clogged.Count == 0 || IsQuarantined(from, to) || !_clogged.TryGetValue((from, to), out List<Action>? delayed))
+        if (_deferredMessagesByLink.Count == 0 || IsQuarantined(from, to)
+            || !_deferredMessagesByLink.TryGetValue((from, to), out List<Action>? delayed))
             return false;
         delayed.Add(arrive);
         return true;
@@ -313,6 +316,6 @@ public sealed class SimulatedNetwork
     {
         if (MessageCodec.TryRead(packet.Bytes, out Message? message) != OperationStatus.Done)
             throw new SimulationException("An encoded message could not be decoded.");
-        _member(message!.To).Receive(message);
+        _getMember(message!.To).Receive(message);
     }
 }

@@ -10,14 +10,14 @@ namespace RaftKv.Testing.Network;
 /// resumes.
 /// </summary>
 internal sealed class SimulatedSnapshotFetch(
-    SimulatedNetwork network, EventQueue events, NodeId to, GroupId group, SnapshotOrder order, ISnapshotSink sink, Action<Action> run)
+    SimulatedNetwork network, EventQueue events, NodeId to, GroupId group, SnapshotOrder request, ISnapshotSink sink, Action<Action> runOnReceiver)
 {
     // Pieces are small, so that faults also hit the transfer of small snapshots.
-    private const int PieceBytes = 4096;
+    private const int ChunkBytes = 4096;
 
     private const long RetryMicros = 100_000;
-    private const long UnreachableMicros = 2_000_000;
-    private const long StallMicros = 30_000_000;
+    private const long UnreachableTimeoutMicros = 2_000_000;
+    private const long StallTimeoutMicros = 30_000_000;
 
     // Only a paused sender takes this long to open a snapshot. The real transport detects such a sender with a second connection.
     private const long OpenTimeoutMicros = 10_000_000;
@@ -25,7 +25,7 @@ internal sealed class SimulatedSnapshotFetch(
     private long? _snapshotId;
     private long _receivedBytes;
     private long _begunAt;
-    private long _progressAt;
+    private long _lastProgressAt;
 
     public NodeId To { get; } = to;
 
@@ -33,7 +33,7 @@ internal sealed class SimulatedSnapshotFetch(
 
     public void Start()
     {
-        _begunAt = _progressAt = events.NowMicros;
+        _begunAt = _lastProgressAt = events.NowMicros;
         if (sink.Held is { } received)
             (_snapshotId, _receivedBytes) = (received.Id, received.Bytes);
         Connect();
@@ -42,29 +42,29 @@ internal sealed class SimulatedSnapshotFetch(
     public void Abort(string reason)
     {
         network.OnFetchEnded(this);
-        run(() => sink.Abort(reason));
+        runOnReceiver(() => sink.Abort(reason));
     }
 
-    private void Connect() => Exchange(bytes: 0, () =>
+    private void Connect() => SimulateRoundTrip(bytes: 0, () =>
     {
-        if (!network.Serve(order.From, Open))
+        if (!network.TryRunOnSnapshotSource(request.From, Open))
             Retry();
     });
 
     private void Retry()
     {
-        if (events.NowMicros - _progressAt >= Math.Max(UnreachableMicros, _progressAt - _begunAt))
-            Abort($"member {order.From} has been away for as long as the transfer had run");
+        if (events.NowMicros - _lastProgressAt >= Math.Max(UnreachableTimeoutMicros, _lastProgressAt - _begunAt))
+            Abort($"member {request.From} has been away for as long as the transfer had run");
         else
             OnDisconnected();
     }
 
     private void Open(INetworkMember source)
     {
-        ISnapshotReader? existing = network.OpenSnapshots.Find(order.From, To, Group);
-        if (existing is not null && existing.Description.Id == _snapshotId && existing.Description.Position.Index >= order.AtLeast.Index)
+        ISnapshotReader? existing = network.OpenSnapshots.Find(request.From, To, Group);
+        if (existing is not null && existing.Description.Id == _snapshotId && existing.Description.Position.Index >= request.AtLeast.Index)
         {
-            events.After(0, IfActive(() => Begin(existing.Description)));
+            events.ScheduleAfter(0, IfActive(() => Begin(existing.Description)));
             return;
         }
         bool isAwaited = true;
@@ -74,21 +74,21 @@ internal sealed class SimulatedSnapshotFetch(
             if (TryEndWait())
                 Retry();
         }
-        events.After(OpenTimeoutMicros, Fail);
-        source.OpenSnapshot(Group, order.AtLeast, opened => OnOpened(opened, TryEndWait()), Fail);
+        events.ScheduleAfter(OpenTimeoutMicros, Fail);
+        source.OpenSnapshot(Group, request.AtLeast, opened => OnOpened(opened, TryEndWait()), Fail);
     }
 
     private void OnOpened(ISnapshotReader? reader, bool isAwaited)
     {
-        if (isAwaited && reader is not null && network.MaySendSnapshot?.Invoke(order.From, To) != false)
+        if (isAwaited && reader is not null && network.MaySendSnapshot?.Invoke(request.From, To) != false)
         {
-            network.OpenSnapshots.Add(order.From, To, Group, reader);
+            network.OpenSnapshots.Add(request.From, To, Group, reader);
             Begin(reader.Description);
             return;
         }
         reader?.Dispose();
         if (isAwaited)
-            Abort($"member {order.From} has no state that includes {order.AtLeast}");
+            Abort($"member {request.From} has no state that includes {request.AtLeast}");
     }
 
     private void Begin(SnapshotDescription description)
@@ -96,20 +96,20 @@ internal sealed class SimulatedSnapshotFetch(
         if (description.Id != _snapshotId)
             _receivedBytes = 0;
         _snapshotId = description.Id;
-        run(() => sink.Begin(description, _receivedBytes));
-        Continue();
+        runOnReceiver(() => sink.Begin(description, _receivedBytes));
+        FetchNextChunk();
     }
 
-    private void Continue() => Exchange(PieceBytes, () =>
+    private void FetchNextChunk() => SimulateRoundTrip(ChunkBytes, () =>
     {
-        byte[] piece = new byte[PieceBytes];
+        byte[] chunk = new byte[ChunkBytes];
         int? count = null;
         string? refusal = null;
-        network.Serve(order.From, _ =>
+        network.TryRunOnSnapshotSource(request.From, _ =>
         {
             try
             {
-                count = network.OpenSnapshots.Find(order.From, To, Group)?.Read(_receivedBytes, piece);
+                count = network.OpenSnapshots.Find(request.From, To, Group)?.Read(_receivedBytes, chunk);
             }
             catch (Exception e) when (e is OperationCanceledException or StorageCorruptException)
             {
@@ -118,8 +118,8 @@ internal sealed class SimulatedSnapshotFetch(
         });
         if (refusal is not null)
         {
-            network.OpenSnapshots.Close(order.From, To, Group);
-            Abort($"member {order.From} refused: {refusal}");
+            network.OpenSnapshots.Close(request.From, To, Group);
+            Abort($"member {request.From} refused: {refusal}");
             return;
         }
         if (count is null)
@@ -127,40 +127,41 @@ internal sealed class SimulatedSnapshotFetch(
         else if (count == 0)
             Complete();
         else
-            WriteChunk(piece.AsMemory(0, count.Value));
+            WriteChunk(chunk.AsMemory(0, count.Value));
     });
 
-    private void WriteChunk(ReadOnlyMemory<byte> piece)
+    private void WriteChunk(ReadOnlyMemory<byte> chunk)
     {
-        run(() => sink.Write(_receivedBytes, piece.Span));
-        _receivedBytes += piece.Length;
-        _progressAt = events.NowMicros;
-        Continue();
+        runOnReceiver(() => sink.Write(_receivedBytes, chunk.Span));
+        _receivedBytes += chunk.Length;
+        _lastProgressAt = events.NowMicros;
+        FetchNextChunk();
     }
 
     private void Complete()
     {
         network.OnFetchEnded(this);
         bool isAccepted = false;
-        run(() =>
+        runOnReceiver(() =>
         {
             sink.Complete();
             isAccepted = true;
         });
         if (!isAccepted)
-            network.Serve(order.From, _ => (network.OpenSnapshots.Find(order.From, To, Group) as IVerifiableSnapshot)?.Verify());
-        network.OpenSnapshots.Close(order.From, To, Group);
+            network.TryRunOnSnapshotSource(request.From, _ => (network.OpenSnapshots.Find(request.From, To, Group) as IVerifiableSnapshot)?.Verify());
+        network.OpenSnapshots.Close(request.From, To, Group);
     }
 
     private void OnDisconnected()
     {
-        if (events.NowMicros - _progressAt > StallMicros)
+        if (events.NowMicros - _lastProgressAt > StallTimeoutMicros)
             Abort("nothing has come for a long time");
         else
-            events.After(RetryMicros, IfActive(Connect));
+            events.ScheduleAfter(RetryMicros, IfActive(Connect));
     }
 
-    private void Exchange(int bytes, Action onSuccess) => network.Exchange(order.From, To, bytes, IfActive(onSuccess), IfActive(OnDisconnected));
+    private void SimulateRoundTrip(int bytes, Action onSuccess) =>
+        network.SimulateRoundTrip(request.From, To, bytes, IfActive(onSuccess), IfActive(OnDisconnected));
 
     private Action IfActive(Action work) => () =>
     {

@@ -9,40 +9,40 @@ internal sealed class SimulatedSnapshotRegistry(EventQueue events)
 {
     private const long IdleTimeoutMicros = 60_000_000;
 
-    private readonly SortedList<(NodeId From, NodeId To, GroupId Group), (ISnapshotReader Reader, long UsedAt)> _open = [];
+    private readonly SortedList<(NodeId From, NodeId To, GroupId Group), (ISnapshotReader Reader, long UsedAt)> _openSnapshots = [];
 
     public ISnapshotReader? Find(NodeId from, NodeId to, GroupId group)
     {
-        if (!_open.TryGetValue((from, to, group), out (ISnapshotReader Reader, long UsedAt) entry))
+        if (!_openSnapshots.TryGetValue((from, to, group), out (ISnapshotReader Reader, long UsedAt) entry))
             return null;
-        _open[(from, to, group)] = (entry.Reader, events.NowMicros);
+        _openSnapshots[(from, to, group)] = (entry.Reader, events.NowMicros);
         return entry.Reader;
     }
 
     public void Add(NodeId from, NodeId to, GroupId group, ISnapshotReader reader)
     {
         Close(from, to, group);
-        _open.Add((from, to, group), (reader, events.NowMicros));
+        _openSnapshots.Add((from, to, group), (reader, events.NowMicros));
         ScheduleExpiry((from, to, group), reader);
     }
 
     public void Close(NodeId from, NodeId to, GroupId group)
     {
-        if (_open.Remove((from, to, group), out (ISnapshotReader Reader, long UsedAt) entry))
+        if (_openSnapshots.Remove((from, to, group), out (ISnapshotReader Reader, long UsedAt) entry))
             entry.Reader.Dispose();
     }
 
     /// <summary>Drops the snapshots of a member that has crashed.</summary>
-    public void Forget(NodeId from)
+    public void RemoveSnapshotsOf(NodeId from)
     {
-        foreach ((NodeId From, NodeId To, GroupId Group) key in _open.Keys.Where(key => key.From == from).ToList())
-            _open.Remove(key);
+        foreach ((NodeId From, NodeId To, GroupId Group) key in _openSnapshots.Keys.Where(key => key.From == from).ToList())
+            _openSnapshots.Remove(key);
     }
 
     private void ScheduleExpiry((NodeId From, NodeId To, GroupId Group) key, ISnapshotReader reader) =>
-        events.After(IdleTimeoutMicros, () =>
+        events.ScheduleAfter(IdleTimeoutMicros, () =>
         {
-            if (!_open.TryGetValue(key, out (ISnapshotReader Reader, long UsedAt) entry) || entry.Reader != reader)
+            if (!_openSnapshots.TryGetValue(key, out (ISnapshotReader Reader, long UsedAt) entry) || entry.Reader != reader)
                 return;
             if (entry.UsedAt + IdleTimeoutMicros <= events.NowMicros)
                 Close(key.From, key.To, key.Group);

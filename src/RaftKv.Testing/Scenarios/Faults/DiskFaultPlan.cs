@@ -8,24 +8,24 @@ internal sealed class DiskFaultPlan
     private const string StorePrefix = "store/";
     private const string LogPrefix = "wal/";
 
-    private readonly SortedDictionary<string, List<long>> _logWrites = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, List<long>> _logWriteOffsets = new(StringComparer.Ordinal);
 
     /// <summary>The number of the operation at which the power fails, or 0 for none.</summary>
-    public long FatalOperation { get; set; }
+    public long CrashAtOperation { get; set; }
 
     /// <summary>The number of operations on the state machine's files until the power fails, or 0 for never.</summary>
-    public long StoreOperationsLeft { get; set; }
+    public long StoreOperationsUntilCrash { get; set; }
 
     /// <summary>
     /// The number of flushes of the state machine's files until the power fails, or 0 for never. The last flush does not take effect.
     /// </summary>
-    public long StoreFlushesLeft { get; set; }
+    public long StoreFlushesUntilCrash { get; set; }
 
     /// <summary>Whether the next flush fails.</summary>
-    public bool FlushFails { get; set; }
+    public bool FailsNextFlush { get; set; }
 
     /// <summary>Whether the next write fails.</summary>
-    public bool WriteFails { get; set; }
+    public bool FailsNextWrite { get; set; }
 
     /// <summary>If set, decides whether the next write to the state machine's files is silently lost or misdirected.</summary>
     public Func<bool>? MayDamageStore { get; set; }
@@ -42,7 +42,7 @@ internal sealed class DiskFaultPlan
     /// <summary>Whether the disk has ever failed an operation, visibly or silently. A power failure does not count.</summary>
     public bool HasFailed { get; private set; }
 
-    public DiskFault Next(DiskOperation operation)
+    public DiskFault NextFault(DiskOperation operation)
     {
         DiskFault fault = ChooseFault(operation);
         HasFailed |= fault is not (DiskFault.None or DiskFault.Crash);
@@ -51,12 +51,12 @@ internal sealed class DiskFaultPlan
 
     public void Clear()
     {
-        (FatalOperation, StoreOperationsLeft, StoreFlushesLeft, FlushFails, WriteFails) = (0, 0, 0, false, false);
+        (CrashAtOperation, StoreOperationsUntilCrash, StoreFlushesUntilCrash, FailsNextFlush, FailsNextWrite) = (0, 0, 0, false, false);
         (MayDamageStore, MayDamageLog) = (null, null);
     }
 
     /// <summary>Returns the offsets of the writes to a log file, since its header was last written.</summary>
-    public IReadOnlyList<long> WritesOf(string logFile) => _logWrites.TryGetValue(logFile, out List<long>? writes) ? writes : [];
+    public IReadOnlyList<long> WriteOffsetsOf(string logFile) => _logWriteOffsets.TryGetValue(logFile, out List<long>? writes) ? writes : [];
 
     private DiskFault ChooseFault(DiskOperation operation)
     {
@@ -64,24 +64,24 @@ internal sealed class DiskFaultPlan
         bool isLog = operation.Path.StartsWith(LogPrefix, StringComparison.Ordinal);
         if (isWrite && isLog)
             RecordLogWrite(operation);
-        if (operation.Number != 0 && operation.Number == FatalOperation)
+        if (operation.Number != 0 && operation.Number == CrashAtOperation)
             return DiskFault.Crash;
         bool isStore = operation.Path.StartsWith(StorePrefix, StringComparison.Ordinal);
-        if (isStore && StoreOperationsLeft > 0 && --StoreOperationsLeft == 0)
+        if (isStore && StoreOperationsUntilCrash > 0 && --StoreOperationsUntilCrash == 0)
             return DiskFault.Crash;
         bool isFlush = operation.Kind == DiskOperationKind.Flush;
-        if (isStore && isFlush && StoreFlushesLeft > 0 && --StoreFlushesLeft == 0)
+        if (isStore && isFlush && StoreFlushesUntilCrash > 0 && --StoreFlushesUntilCrash == 0)
             return DiskFault.Crash;
-        if (FlushFails && isFlush)
+        if (FailsNextFlush && isFlush)
         {
-            FlushFails = false;
+            FailsNextFlush = false;
             return DiskFault.Fail;
         }
         if (!isWrite)
             return DiskFault.None;
-        if (WriteFails)
+        if (FailsNextWrite)
         {
-            WriteFails = false;
+            FailsNextWrite = false;
             return DiskFault.Fail;
         }
         if (isLog)
@@ -103,8 +103,8 @@ internal sealed class DiskFaultPlan
 
     private void RecordLogWrite(DiskOperation operation)
     {
-        if (!_logWrites.TryGetValue(operation.Path, out List<long>? writes))
-            _logWrites.Add(operation.Path, writes = []);
+        if (!_logWriteOffsets.TryGetValue(operation.Path, out List<long>? writes))
+            _logWriteOffsets.Add(operation.Path, writes = []);
         if (operation.Offset == 0)
             writes.Clear();
         writes.Add(operation.Offset);

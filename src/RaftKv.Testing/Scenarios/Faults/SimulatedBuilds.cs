@@ -22,12 +22,12 @@ internal static class SimulatedBuilds
                 $"The workload's FormatMin is {machineMin} and its FormatMax {machineMax}: make them a range within 1 to {LogFormat.NumberMax}.");
         }
         build = Math.Clamp(build, First, Last);
-        int machine = build == Last ? machineMax : Math.Min(machineMin + build - First, machineMax);
-        return new LogFormatRange(new LogFormat(First, machineMin), new LogFormat(build, machine));
+        int machineFormat = build == Last ? machineMax : Math.Min(machineMin + build - First, machineMax);
+        return new LogFormatRange(new LogFormat(First, machineMin), new LogFormat(build, machineFormat));
     }
 
     /// <summary>Returns the build that supports the given formats.</summary>
-    public static int Number(LogFormatRange formats) => formats.Max.Library;
+    public static int BuildNumberOf(LogFormatRange formats) => formats.Max.Library;
 
     /// <summary>Whether members of a build compare their states.</summary>
     public static bool ComparesStates(int build) => build > First;

@@ -14,7 +14,7 @@ internal sealed class BucketRequest : IDisposable
     private const int BufferedBytesMax = 16 << 20;
 
     private readonly Lock _lock = new();
-    private readonly TransferContext? _transfer = TransferContext.Current;
+    private readonly BackupTransferContext? _transferContext = BackupTransferContext.Current;
     private readonly CancellationTokenSource _deadline;
     private readonly CancellationTokenSource _linkedSource;
     private bool _isDisposed;
@@ -30,7 +30,7 @@ internal sealed class BucketRequest : IDisposable
     public bool HasTimedOut => _deadline.IsCancellationRequested;
 
     /// <summary>Returns a request body that counts as progress while the SDK reads it.</summary>
-    public Stream Body(ArraySegment<byte> bytes) => new ReportingStream(bytes, this);
+    public Stream CreateBodyStream(ArraySegment<byte> bytes) => new ProgressReportingStream(bytes, this);
 
     /// <summary>Copies the response to a request for a range into the buffer, and returns the length of the whole object.</summary>
     public async Task<long> ReceiveAsync(Stream body, string? contentRange, long offset, Memory<byte> buffer)
@@ -46,17 +46,17 @@ internal sealed class BucketRequest : IDisposable
     /// <param name="unconfirmedBytes">How many bytes were sent that the service may not have received yet.</param>
     public void ReportProgress(long unconfirmedBytes = 0)
     {
-        TimeSpan inTransit = TimeSpan.FromSeconds(Math.Min(unconfirmedBytes, BufferedBytesMax) / BytesPerSecondMin);
+        TimeSpan transitTime = TimeSpan.FromSeconds(Math.Min(unconfirmedBytes, BufferedBytesMax) / BytesPerSecondMin);
         lock (_lock)
         {
             // The HTTP client may still read the body after an early response has ended the request.
             if (_isDisposed)
                 return;
 #pragma warning disable RS0030 // The source has a TimeProvider.
-            _deadline.CancelAfter(IdleTimeMax + inTransit);
+            _deadline.CancelAfter(IdleTimeMax + transitTime);
 #pragma warning restore RS0030
         }
-        _transfer?.Progress(inTransit);
+        _transferContext?.ReportProgress(transitTime);
     }
 
     public void Dispose()
@@ -67,7 +67,7 @@ internal sealed class BucketRequest : IDisposable
         _deadline.Dispose();
     }
 
-    private sealed class ReportingStream(ArraySegment<byte> bytes, BucketRequest request)
+    private sealed class ProgressReportingStream(ArraySegment<byte> bytes, BucketRequest request)
         : MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false)
     {
         // In a derived class, MemoryStream routes all other reads and copies to this overload.

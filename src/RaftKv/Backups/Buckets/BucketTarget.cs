@@ -14,9 +14,9 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     private const int PartBytesMin = 5 << 20;
     private const int PartBytesMax = 1 << 30;
     private const int PartsExpectedMax = 5000;
-    private const int EqualPartsMax = 6000;
-    private const int PartsPerSize = 80;
-    private const int CopyBytes = 64 * 1024;
+    private const int EqualSizePartsMax = 6000;
+    private const int PartsPerSizeStep = 80;
+    private const int CopyBufferBytes = 64 * 1024;
 
     private const int ReadAttemptsMax = 3;
 
@@ -28,29 +28,29 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     public async Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
         using MemoryStream part = new();
-        long expected = content.CanSeek ? content.Length : TransferContext.Current?.ExpectedBytes ?? 0;
-        int partBytes = (int)Math.Clamp(expected / PartsExpectedMax, PartBytesMin, PartBytesMax);
-        if (Fill(part, content, partBytes))
-            await UploadAsync(Prefix + name, Parts(part, content, partBytes), cancellationToken).ConfigureAwait(false);
+        long expectedBytes = content.CanSeek ? content.Length : BackupTransferContext.Current?.ExpectedBytes ?? 0;
+        int partBytes = (int)Math.Clamp(expectedBytes / PartsExpectedMax, PartBytesMin, PartBytesMax);
+        if (FillPart(part, content, partBytes))
+            await UploadMultipartAsync(Prefix + name, ReadParts(part, content, partBytes), cancellationToken).ConfigureAwait(false);
         else
-            await PutAsync(Prefix + name, Bytes(part), cancellationToken).ConfigureAwait(false);
+            await PutAsync(Prefix + name, AsSegment(part), cancellationToken).ConfigureAwait(false);
     }
 
     public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) =>
-        RangeStream.OpenAsync((offset, buffer, token) => ReadAsync(Prefix + name, offset, buffer, token), cancellationToken);
+        RangeRequestStream.OpenAsync((offset, buffer, token) => ReadAsync(Prefix + name, offset, buffer, token), cancellationToken);
 
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
         List<string> names = [];
-        string? next = null;
+        string? pageToken = null;
         // A page may be empty although more follow.
         do
         {
-            (IEnumerable<string> keys, next) = await RequestAsync("list", request => ListPageAsync(next, request.Token), cancellationToken)
+            (IEnumerable<string> keys, pageToken) = await RequestAsync("list", request => ListPageAsync(pageToken, request.Token), cancellationToken)
                 .ConfigureAwait(false);
             names.AddRange(keys.Select(key => key[Prefix.Length..]));
         }
-        while (!string.IsNullOrEmpty(next));
+        while (!string.IsNullOrEmpty(pageToken));
         return names;
     }
 
@@ -62,7 +62,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     protected abstract Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken);
 
     /// <summary>Stores an object that appears only after its last part. Each part is valid until the next is read.</summary>
-    protected abstract Task UploadAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken);
+    protected abstract Task UploadMultipartAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken);
 
     protected abstract Task RemoveAsync(string key, CancellationToken cancellationToken);
 
@@ -70,10 +70,10 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     protected abstract Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request);
 
     /// <summary>Lists keys directly below <see cref="Prefix"/>, and returns the token of the next page if there is one.</summary>
-    protected abstract Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken);
+    protected abstract Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken);
 
     /// <summary>Returns the HTTP status and error code, or null if the exception does not represent a response from the service.</summary>
-    protected abstract (int Status, string? Code)? ResponseOf(Exception failure);
+    protected abstract (int Status, string? Code)? GetErrorResponse(Exception failure);
 
     /// <summary>Sends one request with a deadline, and reports its failure in one sentence.</summary>
     /// <exception cref="FileNotFoundException">The object does not exist.</exception>
@@ -94,21 +94,21 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
             string action = $"Cannot {verb} {this}";
             if (request.HasTimedOut)
                 throw new IOException($"{action}: the service did not respond within {BucketRequest.IdleTimeMax.TotalSeconds} s.");
-            throw ResponseOf(failure) is var (status, code)
-                ? BucketErrors.FromResponse(action, status, code)
-                : BucketErrors.FromClientFailure(action, failure);
+            throw GetErrorResponse(failure) is var (status, code)
+                ? BucketErrorMapper.FromResponse(action, status, code)
+                : BucketErrorMapper.FromClientFailure(action, failure);
         }
     }
 
-    private static ArraySegment<byte> Bytes(MemoryStream part) => new(part.GetBuffer(), 0, (int)part.Length);
+    private static ArraySegment<byte> AsSegment(MemoryStream part) => new(part.GetBuffer(), 0, (int)part.Length);
 
     // Returns whether the part is full. Most files are small, so the buffer grows as needed.
-    private static bool Fill(MemoryStream part, Stream content, int bytes)
+    private static bool FillPart(MemoryStream part, Stream content, int bytes)
     {
         part.Position = 0;
         for (int read = 1; read > 0 && part.Position < bytes; part.Position += read)
         {
-            int count = (int)Math.Min(CopyBytes, bytes - part.Position);
+            int count = (int)Math.Min(CopyBufferBytes, bytes - part.Position);
             part.SetLength(Math.Max(part.Length, part.Position + count));
             read = content.Read(part.GetBuffer(), (int)part.Position, count);
         }
@@ -116,12 +116,12 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
         return part.Length == bytes;
     }
 
-    private static IEnumerable<ArraySegment<byte>> Parts(MemoryStream part, Stream content, long partBytes)
+    private static IEnumerable<ArraySegment<byte>> ReadParts(MemoryStream part, Stream content, long partBytes)
     {
         for (int sent = 1; part.Length > 0; sent++)
         {
-            yield return Bytes(part);
-            _ = Fill(part, content, (int)Math.Min(PartBytesMax, partBytes * (1 + (Math.Max(0, sent - EqualPartsMax) / PartsPerSize))));
+            yield return AsSegment(part);
+            _ = FillPart(part, content, (int)Math.Min(PartBytesMax, partBytes * (1 + (Math.Max(0, sent - EqualSizePartsMax) / PartsPerSizeStep))));
         }
     }
 
@@ -135,7 +135,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
                 {
                     return await GetRangeAsync(key, offset, buffer, request).ConfigureAwait(false);
                 }
-                catch (Exception empty) when (offset == 0 && ResponseOf(empty) is (416, _))
+                catch (Exception error) when (offset == 0 && GetErrorResponse(error) is (416, _))
                 {
                     return 0;
                 }

@@ -6,10 +6,11 @@ namespace RaftKv.Backups;
 /// Reads one file of a target for a restore. After a failure it opens the file again, and continues where it stopped. Another thread may read the
 /// beginning ahead of time.
 /// </summary>
-internal sealed class BackupDownload(IBackupTarget target, string name, TargetRetry retry, CancellationToken cancellationToken) : IDisposable
+internal sealed class BackupDownload(IBackupTarget target, string name, BackupReadRetryPolicy retry, CancellationToken cancellationToken)
+    : IDisposable
 {
     /// <summary>The most that <see cref="ReadAhead"/> keeps in memory.</summary>
-    public const int AheadBytesMax = 512 * 1024;
+    public const int ReadAheadBytesMax = 512 * 1024;
 
     private const int SmallPieceBytes = 16 * 1024;
     private const int PieceBytes = 256 * 1024;
@@ -17,7 +18,7 @@ internal sealed class BackupDownload(IBackupTarget target, string name, TargetRe
     private readonly Lock _lock = new();
     private readonly Queue<ReadOnlyMemory<byte>> _prefetched = new();
     private ExceptionDispatchInfo? _failure;
-    private TargetAttempt? _attempt;
+    private BackupReadAttempt? _attempt;
     private Stream? _file;
     private byte[] _buffer = [];
     private long _offset;
@@ -25,7 +26,7 @@ internal sealed class BackupDownload(IBackupTarget target, string name, TargetRe
     private bool _hasEnded;
 
     /// <summary>
-    /// Reads the beginning of the file, unless <see cref="Pieces"/> has begun. A failure is kept, and thrown by <see cref="Pieces"/>.
+    /// Reads the beginning of the file, unless <see cref="ReadPieces"/> has begun. A failure is kept, and thrown by <see cref="ReadPieces"/>.
     /// </summary>
     public void ReadAhead()
     {
@@ -33,8 +34,8 @@ internal sealed class BackupDownload(IBackupTarget target, string name, TargetRe
         {
             try
             {
-                while (!_hasReaderStarted && !_hasEnded && _offset < AheadBytesMax)
-                    _prefetched.Enqueue(Fill(new byte[Math.Min(AheadBytesMax - _offset, Math.Max(SmallPieceBytes, _offset))]));
+                while (!_hasReaderStarted && !_hasEnded && _offset < ReadAheadBytesMax)
+                    _prefetched.Enqueue(Fill(new byte[Math.Min(ReadAheadBytesMax - _offset, Math.Max(SmallPieceBytes, _offset))]));
             }
             catch (Exception e)
             {
@@ -44,7 +45,7 @@ internal sealed class BackupDownload(IBackupTarget target, string name, TargetRe
     }
 
     /// <summary>Returns the file's bytes. Each piece is valid until the next is requested.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> Pieces()
+    public IEnumerable<ReadOnlyMemory<byte>> ReadPieces()
     {
         lock (_lock)
             _hasReaderStarted = true;
@@ -58,7 +59,7 @@ internal sealed class BackupDownload(IBackupTarget target, string name, TargetRe
     /// <summary>Closes the file. Do not call it while another thread is reading ahead.</summary>
     public void Dispose()
     {
-        TargetAttempt? attempt = _attempt;
+        BackupReadAttempt? attempt = _attempt;
         (_attempt, _file) = (null, null);
         attempt?.Dispose();
     }
@@ -79,7 +80,7 @@ internal sealed class BackupDownload(IBackupTarget target, string name, TargetRe
     {
         try
         {
-            _attempt ??= retry.Begin(cancellationToken);
+            _attempt ??= retry.BeginAttempt(cancellationToken);
             if (_file is null)
             {
                 _file = _attempt.Open(target, name);

@@ -6,101 +6,103 @@ namespace RaftKv.Backups;
 /// </summary>
 internal sealed class BackupHistory
 {
-    private readonly Dictionary<long, BackupName> _changes = [];
-    private readonly Dictionary<long, BackupName> _fulls = [];
-    private readonly Dictionary<long, (BackupName Root, int Depth)> _treePositions = [];
+    private readonly Dictionary<long, BackupFileName> _changeFilesById = [];
+    private readonly Dictionary<long, BackupFileName> _fullBackupsById = [];
+    private readonly Dictionary<long, (BackupFileName Root, int Depth)> _treePositions = [];
 
-    public BackupHistory(ulong id, IEnumerable<BackupName> files)
+    public BackupHistory(ulong id, IEnumerable<BackupFileName> files)
     {
         Id = id;
-        foreach (BackupName file in files.Where(file => file.History == id))
-            (file.IsFull ? _fulls : _changes)[file.Id] = file;
+        foreach (BackupFileName file in files.Where(file => file.History == id))
+            (file.IsFull ? _fullBackupsById : _changeFilesById)[file.Id] = file;
         ComputeTreePositions();
-        Changes = [.. _changes.Values.OrderBy(SortKey)];
-        Fulls = [.. _fulls.Values.OrderBy(full => _changes.TryGetValue(full.Id, out BackupName? changes) ? SortKey(changes) : SortKey(full))];
+        ChangeFiles = [.. _changeFilesById.Values.OrderBy(SortKey)];
+        FullBackups = [.. _fullBackupsById.Values.OrderBy(
+            full => _changeFilesById.TryGetValue(full.Id, out BackupFileName? changeFile) ? SortKey(changeFile) : SortKey(full))];
     }
 
     public ulong Id { get; }
 
     /// <summary>The change files, oldest first.</summary>
-    public IReadOnlyList<BackupName> Changes { get; }
+    public IReadOnlyList<BackupFileName> ChangeFiles { get; }
 
     /// <summary>The full backups, oldest first.</summary>
-    public IReadOnlyList<BackupName> Fulls { get; }
+    public IReadOnlyList<BackupFileName> FullBackups { get; }
 
     /// <summary>The newest change file.</summary>
-    public BackupName Head => Changes[^1];
+    public BackupFileName Head => ChangeFiles[^1];
 
     /// <summary>Whether the history has its first change file but no full backup, as when the first one was interrupted.</summary>
-    public bool IsUnfinished => Fulls.Count == 0 && Changes is [{ Parent: 0 }, ..];
+    public bool IsUnfinished => FullBackups.Count == 0 && ChangeFiles is [{ ParentId: 0 }, ..];
 
-    public bool Contains(BackupName changes) => _changes.ContainsKey(changes.Id);
+    public bool Contains(BackupFileName changeFile) => _changeFilesById.ContainsKey(changeFile.Id);
 
     /// <summary>Returns a copy of the history with the file added.</summary>
-    public BackupHistory With(BackupName file) => new(Id, Fulls.Concat(Changes).Append(file));
+    public BackupHistory With(BackupFileName file) => new(Id, FullBackups.Concat(ChangeFiles).Append(file));
 
     /// <summary>Returns a copy of the history without the given files.</summary>
-    public BackupHistory Without(IEnumerable<BackupName> files) => new(Id, Fulls.Concat(Changes).Except(files));
+    public BackupHistory Without(IEnumerable<BackupFileName> files) => new(Id, FullBackups.Concat(ChangeFiles).Except(files));
 
     /// <summary>Returns a change file and its ancestors, newest first. Stops at the first missing file.</summary>
-    public IEnumerable<BackupName> Ancestry(BackupName last)
+    public IEnumerable<BackupFileName> Ancestry(BackupFileName last)
     {
-        for (BackupName? file = last; file is not null; file = ParentOf(file))
+        for (BackupFileName? file = last; file is not null; file = ParentOf(file))
             yield return file;
     }
 
     /// <summary>Returns the change files that are not on a side branch, oldest first.</summary>
-    public BackupName[] MainChain()
+    public BackupFileName[] MainChain()
     {
-        HashSet<BackupName> main = [.. Changes.Reverse().DistinctBy(file => _treePositions[file.Id].Root).SelectMany(Ancestry)];
-        return [.. Changes.Where(main.Contains)];
+        HashSet<BackupFileName> main = [.. ChangeFiles.Reverse().DistinctBy(file => _treePositions[file.Id].Root).SelectMany(Ancestry)];
+        return [.. ChangeFiles.Where(main.Contains)];
     }
 
     /// <summary>Returns the full backups from which a change file can be restored, newest first.</summary>
-    public IEnumerable<BackupName> FullsBefore(BackupName last) => Ancestry(last).Select(FullOf).OfType<BackupName>();
+    public IEnumerable<BackupFileName> FullBackupsBefore(BackupFileName last) => Ancestry(last).Select(FullBackupOf).OfType<BackupFileName>();
 
     /// <summary>Returns the change files from a full backup up to <paramref name="last"/>, oldest first.</summary>
-    public IReadOnlyList<BackupName> Between(BackupName full, BackupName last) =>
-        [.. Ancestry(last).TakeWhile(file => file.Id != full.Id).Append(_changes[full.Id]).Reverse()];
+    public IReadOnlyList<BackupFileName> ChangeFilesBetween(BackupFileName full, BackupFileName last) =>
+        [.. Ancestry(last).TakeWhile(file => file.Id != full.Id).Append(_changeFilesById[full.Id]).Reverse()];
 
     /// <summary>Returns each restorable change file, oldest first, with the oldest full backup that it can be restored from.</summary>
-    public IEnumerable<(BackupName Changes, BackupName Full)> Restorable()
+    public IEnumerable<(BackupFileName Changes, BackupFileName Full)> RestorableFiles()
     {
-        Dictionary<long, BackupName> baseBackups = [];
-        foreach (BackupName file in Changes)
+        Dictionary<long, BackupFileName> baseBackups = [];
+        foreach (BackupFileName file in ChangeFiles)
         {
-            if (((ParentOf(file) is { } parent ? baseBackups.GetValueOrDefault(parent.Id) : null) ?? FullOf(file)) is { } full)
+            if (((ParentOf(file) is { } parent ? baseBackups.GetValueOrDefault(parent.Id) : null) ?? FullBackupOf(file)) is { } full)
                 yield return (file, baseBackups[file.Id] = full);
         }
     }
 
     /// <summary>Returns the change files whose parent is missing although older files exist.</summary>
-    public IEnumerable<BackupName> Orphans() =>
-        Changes.Skip(1).Where(file => file.Parent != 0 && ParentOf(file) is null && FullOf(file) is null && Changes[0].Revision <= file.From);
+    public IEnumerable<BackupFileName> Orphans() =>
+        ChangeFiles.Skip(1).Where(
+            file => file.ParentId != 0 && ParentOf(file) is null && FullBackupOf(file) is null && ChangeFiles[0].Revision <= file.FromRevision);
 
     private void ComputeTreePositions()
     {
-        ILookup<BackupName?, BackupName> children = _changes.Values.ToLookup(ParentOf);
-        Stack<(BackupName File, BackupName Root, int Depth)> pending = new(children[null].Select(static root => (root, root, 0)));
-        while (pending.TryPop(out (BackupName File, BackupName Root, int Depth) next))
+        ILookup<BackupFileName?, BackupFileName> children = _changeFilesById.Values.ToLookup(ParentOf);
+        Stack<(BackupFileName File, BackupFileName Root, int Depth)> pending = new(children[null].Select(static root => (root, root, 0)));
+        while (pending.TryPop(out (BackupFileName File, BackupFileName Root, int Depth) next))
         {
             _treePositions[next.File.Id] = (next.Root, next.Depth);
-            foreach (BackupName child in children[next.File])
+            foreach (BackupFileName child in children[next.File])
                 pending.Push((child, next.Root, next.Depth + 1));
         }
         // Files that no root reaches are part of a cycle, which only forged names can form. Ignore them.
-        foreach (long id in _changes.Keys.Except(_treePositions.Keys).ToArray())
-            _changes.Remove(id);
+        foreach (long id in _changeFilesById.Keys.Except(_treePositions.Keys).ToArray())
+            _changeFilesById.Remove(id);
     }
 
-    private (long, long, DateTimeOffset, int, DateTimeOffset, long) SortKey(BackupName file)
+    private (long, long, DateTimeOffset, int, DateTimeOffset, long) SortKey(BackupFileName file)
     {
-        (BackupName root, int depth) = file.IsFull ? (file, 0) : _treePositions[file.Id];
-        return (file.Revision, root.From, root.Time, depth, file.Time, file.Id);
+        (BackupFileName root, int depth) = file.IsFull ? (file, 0) : _treePositions[file.Id];
+        return (file.Revision, root.FromRevision, root.Time, depth, file.Time, file.Id);
     }
 
-    private BackupName? FullOf(BackupName changes) => _fulls.GetValueOrDefault(changes.Id);
+    private BackupFileName? FullBackupOf(BackupFileName changeFile) => _fullBackupsById.GetValueOrDefault(changeFile.Id);
 
-    private BackupName? ParentOf(BackupName file) =>
-        _changes.GetValueOrDefault(file.Parent) is { } parent && parent.Revision == file.From ? parent : null;
+    private BackupFileName? ParentOf(BackupFileName file) =>
+        _changeFilesById.GetValueOrDefault(file.ParentId) is { } parent && parent.Revision == file.FromRevision ? parent : null;
 }

@@ -3,15 +3,15 @@ namespace RaftKv.Backups;
 /// <summary>The backup histories in a target, and which history replaces which. Replacement is determined without clocks.</summary>
 internal sealed class BackupListing
 {
-    private readonly HistoryReplacement[] _replacements;
+    private readonly HistoryReplacementMarker[] _replacements;
 
     public BackupListing(IReadOnlyList<string> names)
     {
-        _replacements = [.. names.Select(HistoryReplacement.Parse).OfType<HistoryReplacement>()];
+        _replacements = [.. names.Select(HistoryReplacementMarker.Parse).OfType<HistoryReplacementMarker>()];
         Histories =
         [
-            .. names.Select(BackupName.Parse).OfType<BackupName>().GroupBy(static file => file.History)
-                .Select(static files => new BackupHistory(files.Key, files)).Where(static history => history.Changes.Count > 0)
+            .. names.Select(BackupFileName.Parse).OfType<BackupFileName>().GroupBy(static file => file.History)
+                .Select(static files => new BackupHistory(files.Key, files)).Where(static history => history.ChangeFiles.Count > 0)
                 .OrderBy(history => WithPredecessors(history.Id).Count).ThenBy(static history => history.Head.Time)
                 .ThenBy(static history => history.Id),
         ];
@@ -23,9 +23,9 @@ internal sealed class BackupListing
     public BackupHistory GetHistory(ulong id) => Histories.FirstOrDefault(history => history.Id == id) ?? new BackupHistory(id, []);
 
     /// <summary>Whether another history has replaced the given one, and the given one has had no new file since.</summary>
-    public bool IsReplaced(BackupHistory history) => history.Changes.Count > 0
-        && Array.Exists(_replacements, marker => (marker.Predecessor, marker.Head) == (history.Id, history.Head.Id)
-            && GetHistory(marker.History).Changes.Count > 0);
+    public bool IsReplaced(BackupHistory history) => history.ChangeFiles.Count > 0
+        && Array.Exists(_replacements, marker => (marker.Predecessor, marker.PredecessorHeadId) == (history.Id, history.Head.Id)
+            && GetHistory(marker.History).ChangeFiles.Count > 0);
 
     /// <summary>Returns a history and the histories that it replaces, newest first.</summary>
     public IEnumerable<BackupHistory> Lineage(BackupHistory history) =>
@@ -36,7 +36,7 @@ internal sealed class BackupListing
         [.. Histories.Where(other => other != history && WithPredecessors(other.Id).Contains(history.Id)).Reverse()];
 
     /// <summary>Returns the last revision that has the same meaning in a history and in all its successors.</summary>
-    public long SharedRevision(BackupHistory history) =>
+    public long LastSharedRevision(BackupHistory history) =>
         _replacements.Where(marker => marker.Predecessor == history.Id).Min(static marker => (long?)marker.SharedRevision) ?? long.MaxValue;
 
     /// <summary>
@@ -44,27 +44,28 @@ internal sealed class BackupListing
     /// data directory the lower 32.
     /// </summary>
     public long NewestRevision(BackupHistory history) =>
-        Closure(history.Id, id => Histories.Select(static other => other.Id).Where(other => other >> 32 == id >> 32 || (uint)other == (uint)id))
+        TransitiveClosure(
+            history.Id, id => Histories.Select(static other => other.Id).Where(other => other >> 32 == id >> 32 || (uint)other == (uint)id))
             .Max(id => GetHistory(id).Head.Revision);
 
     /// <summary>Returns the replacement markers that a new history must still write in order to replace its origin.</summary>
-    public IEnumerable<HistoryReplacement> MissingMarkers(ulong successor, ulong origin, long sharedRevision)
+    public IEnumerable<HistoryReplacementMarker> MissingMarkers(ulong successor, ulong origin, long sharedRevision)
     {
-        HashSet<ulong> related = Closure(origin, id => _replacements.Where(marker => marker.History == id || marker.Predecessor == id)
+        HashSet<ulong> related = TransitiveClosure(origin, id => _replacements.Where(marker => marker.History == id || marker.Predecessor == id)
             .SelectMany(static marker => (ulong[])[marker.History, marker.Predecessor]).Where(other => other != successor));
         BackupHistory[] lineage = [.. Histories.Where(history => related.Contains(history.Id))];
         // A restore from an earlier history also replaces the later related histories, unless more than one history may still be in use.
         bool isSingleLineage = lineage.Count(history => !IsReplaced(history)) <= 1;
         return lineage.Where(history => (isSingleLineage || history.Id == origin) && !WithPredecessors(successor).Contains(history.Id))
-            .Select(history => new HistoryReplacement(successor, history.Id, history.Head.Id, sharedRevision));
+            .Select(history => new HistoryReplacementMarker(successor, history.Id, history.Head.Id, sharedRevision));
     }
 
-    private static HashSet<ulong> Closure(ulong start, Func<ulong, IEnumerable<ulong>> next)
+    private static HashSet<ulong> TransitiveClosure(ulong start, Func<ulong, IEnumerable<ulong>> getNeighbors)
     {
         HashSet<ulong> reached = [start];
         for (Queue<ulong> pending = new(reached); pending.TryDequeue(out ulong id);)
         {
-            foreach (ulong other in next(id).Where(reached.Add))
+            foreach (ulong other in getNeighbors(id).Where(reached.Add))
                 pending.Enqueue(other);
         }
         return reached;
@@ -72,5 +73,5 @@ internal sealed class BackupListing
 
     // Returns the history and all its direct and indirect predecessors.
     private HashSet<ulong> WithPredecessors(ulong history) =>
-        Closure(history, id => _replacements.Where(marker => marker.History == id).Select(static marker => marker.Predecessor));
+        TransitiveClosure(history, id => _replacements.Where(marker => marker.History == id).Select(static marker => marker.Predecessor));
 }

@@ -6,12 +6,14 @@ namespace RaftKv.Backups;
 /// <summary>Reads files from a backup target for a restore, and retries what fails. The methods block the calling thread.</summary>
 internal sealed class BackupReader
 {
-    /// <summary>How many files are read in parallel. Each holds <see cref="BackupDownload.AheadBytesMax"/> and the buffer of its stream.</summary>
-    public const int FilesAheadMax = 32;
+    /// <summary>
+    /// How many files are read in parallel. Each holds <see cref="BackupDownload.ReadAheadBytesMax"/> and the buffer of its stream.
+    /// </summary>
+    public const int ReadAheadFilesMax = 32;
 
     private readonly IBackupTarget _target;
-    private readonly DedicatedThreads _threads;
-    private readonly TargetRetry _retry;
+    private readonly BlockingJobRunner _threads;
+    private readonly BackupReadRetryPolicy _retry;
     private readonly CancellationToken _cancellation;
     private bool _hasReadPlainFile;
 
@@ -24,32 +26,32 @@ internal sealed class BackupReader
     {
     }
 
-    /// <summary>Lets a test choose the clock of each <see cref="TargetAttempt"/>.</summary>
+    /// <summary>Lets a test choose the clock of each <see cref="BackupReadAttempt"/>.</summary>
     public BackupReader(
         IBackupTarget target, TimeProvider time, TimeProvider? timeoutClock, RestoreReporter? reporter, CancellationToken cancellationToken)
     {
-        (_target, _threads, Reporter, _cancellation) = (target, new DedicatedThreads(time), reporter, cancellationToken);
-        _retry = new TargetRetry(_threads, reporter, timeoutClock);
+        (_target, _threads, Reporter, _cancellation) = (target, new BlockingJobRunner(time), reporter, cancellationToken);
+        _retry = new BackupReadRetryPolicy(_threads, reporter, timeoutClock);
     }
 
-    private BackupReader(BackupReader other, BackupKeys keys) =>
+    private BackupReader(BackupReader other, BackupKeyRing keys) =>
         (_target, _threads, _retry, _cancellation, Reporter, Keys) =
             (other._target, other._threads, other._retry, other._cancellation, other.Reporter, keys);
 
     public RestoreReporter? Reporter { get; }
 
-    public BackupKeys Keys { get; init; } = BackupKeys.None;
+    public BackupKeyRing Keys { get; init; } = BackupKeyRing.None;
 
     /// <summary>The key ID of the file that was read last, or 0 if it was plain.</summary>
     public long LastKeyId { get; private set; }
 
-    public static IBackupTarget TargetOf(string? folder, IBackupTarget? target) =>
+    public static IBackupTarget ResolveTarget(string? folder, IBackupTarget? target) =>
         target ?? (BucketUrl.IsBucketUrl(folder)
             ? BucketUrl.Open(folder)
             : new FolderTarget(folder ?? throw new ArgumentException("Backups need a folder or a target.", nameof(folder))));
 
     /// <summary>Returns a reader that also has the given keys.</summary>
-    public BackupReader WithKeys(BackupKeys keys) => new(this, Keys.Union(keys));
+    public BackupReader WithKeys(BackupKeyRing keys) => new(this, Keys.Union(keys));
 
     public IReadOnlyList<string> List() => _retry.Run(ListOnce, static () => "Cannot list the backups", _cancellation);
 
@@ -57,12 +59,12 @@ internal sealed class BackupReader
     public void Copy(string name, Stream destination)
     {
         using BackupDownload download = new(_target, name, _retry, _cancellation);
-        foreach (ReadOnlyMemory<byte> piece in download.Pieces())
+        foreach (ReadOnlyMemory<byte> piece in download.ReadPieces())
             destination.Write(piece.Span);
     }
 
-    /// <inheritdoc cref="BackupFile.Read" path="/*[not(self::param)]"/>
-    public IEnumerable<ReadOnlyMemory<byte>> Read(BackupName name)
+    /// <inheritdoc cref="BackupFileCodec.Read" path="/*[not(self::param)]"/>
+    public IEnumerable<ReadOnlyMemory<byte>> Read(BackupFileName name)
     {
         using BackupDownload download = new(_target, name, _retry, _cancellation);
         foreach (ReadOnlyMemory<byte> piece in ReadVerified(name, download))
@@ -70,7 +72,7 @@ internal sealed class BackupReader
     }
 
     /// <summary>Returns the files in order, and reads the following ones in parallel. Read each content before you request the next file.</summary>
-    public IEnumerable<(BackupName Name, IEnumerable<ReadOnlyMemory<byte>> Content)> ReadAll(IReadOnlyList<BackupName> names)
+    public IEnumerable<(BackupFileName Name, IEnumerable<ReadOnlyMemory<byte>> Content)> ReadAll(IReadOnlyList<BackupFileName> names)
     {
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(_cancellation);
         Queue<(BackupDownload Download, Task Ahead)> window = new();
@@ -78,8 +80,8 @@ internal sealed class BackupReader
         {
             for (int index = 0; index < names.Count; index++)
             {
-                while (window.Count < Math.Min(FilesAheadMax, names.Count - index))
-                    window.Enqueue(Start(new BackupDownload(_target, names[index + window.Count], _retry, cancellation.Token)));
+                while (window.Count < Math.Min(ReadAheadFilesMax, names.Count - index))
+                    window.Enqueue(StartReadAhead(new BackupDownload(_target, names[index + window.Count], _retry, cancellation.Token)));
                 yield return (names[index], ReadVerified(names[index], window.Peek().Download));
                 Close(window.Dequeue());
             }
@@ -104,17 +106,17 @@ internal sealed class BackupReader
     private static void Close((BackupDownload Download, Task Ahead) file) =>
         _ = file.Ahead.ContinueWith(_ => file.Download.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
-    private IEnumerable<ReadOnlyMemory<byte>> ReadVerified(BackupName name, BackupDownload download)
+    private IEnumerable<ReadOnlyMemory<byte>> ReadVerified(BackupFileName name, BackupDownload download)
     {
-        using IEnumerator<ReadOnlyMemory<byte>> pieces = download.Pieces().GetEnumerator();
-        using PieceStream file = new(pieces);
-        foreach (ReadOnlyMemory<byte> piece in BackupFile.Read(name, file, Keys, keyId => RecordKeyId(name, keyId)))
+        using IEnumerator<ReadOnlyMemory<byte>> pieces = download.ReadPieces().GetEnumerator();
+        using ChunkEnumeratorStream file = new(pieces);
+        foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.Read(name, file, Keys, keyId => RecordKeyId(name, keyId)))
             yield return piece;
     }
 
     // Accepts unencrypted files, so that encryption can be enabled for existing backups. Warns about the first such file, because anyone who can
     // write to the target could forge one.
-    private void RecordKeyId(BackupName name, long keyId)
+    private void RecordKeyId(BackupFileName name, long keyId)
     {
         if (keyId == 0 && Keys.Current is not null && !_hasReadPlainFile)
             Reporter?.Warn($"{name} is not encrypted, so its authenticity cannot be verified with the encryption key.");
@@ -123,12 +125,12 @@ internal sealed class BackupReader
 
     private IReadOnlyList<string> ListOnce()
     {
-        using TargetAttempt attempt = _retry.Begin(_cancellation);
+        using BackupReadAttempt attempt = _retry.BeginAttempt(_cancellation);
         return attempt.List(_target);
     }
 
     // Each download gets its own thread, because a target may block.
-    private (BackupDownload, Task) Start(BackupDownload download) => (download, _threads.Run(() =>
+    private (BackupDownload, Task) StartReadAhead(BackupDownload download) => (download, _threads.Run(() =>
     {
         download.ReadAhead();
         return Task.CompletedTask;

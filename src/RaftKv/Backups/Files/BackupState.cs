@@ -10,132 +10,140 @@ namespace RaftKv.Backups;
 /// </summary>
 internal sealed record BackupState
 {
-    public const string RecordName = BlobNames.BackupRecord;
+    public const string RecordName = BlobNames.BackupRecordName;
 
     private const byte Format = 1;
 
-    public static ReadOnlyMemory<byte> Blob { get; } = BlobNames.Record(KeyRange.Bytes(RecordName));
+    public static ReadOnlyMemory<byte> BlobName { get; } = BlobNames.Record(KeyRange.Bytes(RecordName));
 
     /// <summary>The version of the record, or 0 if it does not exist yet.</summary>
     public long Version { get; init; }
 
-    /// <inheritdoc cref="BackupName.History"/>
-    public ulong History { get; init; }
+    /// <inheritdoc cref="BackupFileName.History"/>
+    public ulong HistoryId { get; init; }
 
     /// <summary>The latest change file.</summary>
-    public BackupName? Last { get; init; }
+    public BackupFileName? LastChangeFile { get; init; }
 
-    /// <summary>The newest verified full backup from which <see cref="Last"/> can be restored.</summary>
-    public BackupName? Full { get; init; }
+    /// <summary>The newest verified full backup from which <see cref="LastChangeFile"/> can be restored.</summary>
+    public BackupFileName? LastFullBackup { get; init; }
 
-    /// <summary>The digests of the lease table and the record table as of <see cref="Last"/>.</summary>
-    public (long Leases, long Records) Digests { get; init; }
+    /// <summary>The digests of the lease table and the record table as of <see cref="LastChangeFile"/>.</summary>
+    public (long Leases, long Records) TableDigests { get; init; }
 
-    public DateTimeOffset? LastGood { get; init; }
+    public DateTimeOffset? LastGoodTime { get; init; }
 
-    public long GoodRevision { get; init; }
+    public long LastGoodRevision { get; init; }
 
     public string? Failure { get; init; }
 
     public DateTimeOffset? FailedAt { get; init; }
 
-    /// <summary>The index of the last log entry that <see cref="Last"/> includes.</summary>
-    public long Index { get; init; }
+    /// <summary>The index of the last log entry that <see cref="LastChangeFile"/> includes.</summary>
+    public long LastLogIndex { get; init; }
 
-    /// <summary>The <see cref="BackupName.Generation"/> of the last scheduled full backup, or 0 if there is none.</summary>
+    /// <summary>The <see cref="BackupFileName.Generation"/> of the last scheduled full backup, or 0 if there is none.</summary>
     public long Generation { get; init; }
 
     /// <summary>The total time that leaders have run since the last scheduled full backup began.</summary>
-    public TimeSpan FullAge { get; init; }
+    public TimeSpan FullBackupAge { get; init; }
 
-    /// <summary>The history that this history replaces. Reset to 0 once the <see cref="HistoryReplacement"/> files are written.</summary>
-    public ulong Origin { get; init; }
+    /// <summary>The history that this history replaces. Reset to 0 once the <see cref="HistoryReplacementMarker"/> files are written.</summary>
+    public ulong OriginHistoryId { get; init; }
 
-    /// <inheritdoc cref="HistoryReplacement.SharedRevision"/>
+    /// <inheritdoc cref="HistoryReplacementMarker.SharedRevision"/>
     public long SharedRevision { get; init; }
 
-    /// <summary>The ID of the encryption key of <see cref="Last"/>, or 0 if it is plain. A new history inherits it.</summary>
+    /// <summary>The ID of the encryption key of <see cref="LastChangeFile"/>, or 0 if it is plain. A new history inherits it.</summary>
     public long KeyId { get; init; }
 
-    /// <summary>Whether the key has changed since <see cref="Full"/> began, so that the newest state needs more than the current key.</summary>
+    /// <summary>
+    /// Whether the key has changed since <see cref="LastFullBackup"/> began, so that the newest state needs more than the current key.
+    /// </summary>
     public bool HasMixedKeys { get; init; }
 
     /// <summary>The newest full backup holds nothing that was deleted or overwritten before this revision.</summary>
     public long ErasedRevision { get; init; }
 
     /// <summary>The last <see cref="Generation"/> whose full backup is older than the erasure at <see cref="ErasedRevision"/>.</summary>
-    public long UnerasedGeneration { get; init; }
+    public long LastGenerationBeforeErasure { get; init; }
 
     /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>
-    public static BackupState Read(MvccReadTransaction view) => view.GetBlob(Blob.Span) is { } blob ? Decode(blob) : new BackupState();
+    public static BackupState Read(MvccReadTransaction view) => view.GetBlob(BlobName.Span) is { } blob ? Decode(blob) : new BackupState();
 
     /// <inheritdoc cref="Read"/>
     public static BackupState Decode(byte[] blob)
     {
-        Records.StoreRecord record = StoredRecords.Read(RecordName, blob);
+        Records.StoreRecord record = StoredRecordTable.Decode(RecordName, blob);
         FieldReader reader = new(record.Value);
-        bool isKnownFormat = reader.Byte() == Format;
+        bool isKnownFormat = reader.ReadByte() == Format;
         BackupState state = new()
         {
             Version = record.Version,
-            History = (ulong)reader.Fixed(),
-            Last = BackupName.Parse(ReadText(ref reader)),
-            Full = BackupName.Parse(ReadText(ref reader)),
-            Digests = (reader.Fixed(), reader.Fixed()),
-            LastGood = ReadTime(ref reader),
-            GoodRevision = reader.Varint(long.MaxValue),
+            HistoryId = (ulong)reader.ReadInt64(),
+            LastChangeFile = BackupFileName.Parse(ReadText(ref reader)),
+            LastFullBackup = BackupFileName.Parse(ReadText(ref reader)),
+            TableDigests = (reader.ReadInt64(), reader.ReadInt64()),
+            LastGoodTime = ReadTime(ref reader),
+            LastGoodRevision = reader.ReadVarint(long.MaxValue),
             Failure = ReadText(ref reader) is { Length: > 0 } failure ? failure : null,
             FailedAt = ReadTime(ref reader),
         };
         // Earlier builds ignore these fields, and drop them when they write the record.
-        if (!reader.Complete)
+        if (!reader.IsFullyRead)
         {
             state = state with
             {
-                Index = reader.Varint(long.MaxValue),
-                Generation = reader.Varint(BackupName.IdMask),
-                FullAge = TimeSpan.FromTicks(reader.Varint(long.MaxValue / 2)),
-                Origin = (ulong)reader.Fixed(),
-                SharedRevision = reader.Varint(long.MaxValue),
+                LastLogIndex = reader.ReadVarint(long.MaxValue),
+                Generation = reader.ReadVarint(BackupFileName.IdMask),
+                FullBackupAge = TimeSpan.FromTicks(reader.ReadVarint(long.MaxValue / 2)),
+                OriginHistoryId = (ulong)reader.ReadInt64(),
+                SharedRevision = reader.ReadVarint(long.MaxValue),
             };
         }
-        if (!reader.Complete)
-            state = state with { KeyId = reader.Fixed(), HasMixedKeys = reader.Byte() != 0 };
-        if (!reader.Complete)
-            state = state with { ErasedRevision = reader.Varint(long.MaxValue), UnerasedGeneration = reader.Varint(BackupName.IdMask) };
+        if (!reader.IsFullyRead)
+            state = state with { KeyId = reader.ReadInt64(), HasMixedKeys = reader.ReadByte() != 0 };
+        if (!reader.IsFullyRead)
+        {
+            state = state with
+            {
+                ErasedRevision = reader.ReadVarint(long.MaxValue),
+                LastGenerationBeforeErasure = reader.ReadVarint(BackupFileName.IdMask),
+            };
+        }
         return isKnownFormat && !reader.Failed ? state : new BackupState { Version = record.Version };
     }
 
     public ReadOnlyMemory<byte> Encode() => FieldWriter.Write(writer =>
     {
-        writer.Byte(Format);
-        writer.Fixed((long)History);
-        writer.Bytes(Encoding.UTF8.GetBytes(Last?.ToString() ?? ""));
-        writer.Bytes(Encoding.UTF8.GetBytes(Full?.ToString() ?? ""));
-        writer.Fixed(Digests.Leases);
-        writer.Fixed(Digests.Records);
-        writer.Varint(LastGood?.UtcTicks ?? 0);
-        writer.Varint(GoodRevision);
-        writer.Bytes(Encoding.UTF8.GetBytes(Failure ?? ""));
-        writer.Varint(FailedAt?.UtcTicks ?? 0);
-        writer.Varint(Index);
-        writer.Varint(Generation);
-        writer.Varint(FullAge.Ticks);
-        writer.Fixed((long)Origin);
-        writer.Varint(SharedRevision);
+        writer.WriteByte(Format);
+        writer.WriteInt64((long)HistoryId);
+        writer.WriteBytes(Encoding.UTF8.GetBytes(LastChangeFile?.ToString() ?? ""));
+        writer.WriteBytes(Encoding.UTF8.GetBytes(LastFullBackup?.ToString() ?? ""));
+        writer.WriteInt64(TableDigests.Leases);
+        writer.WriteInt64(TableDigests.Records);
+        writer.WriteVarint(LastGoodTime?.UtcTicks ?? 0);
+        writer.WriteVarint(LastGoodRevision);
+        writer.WriteBytes(Encoding.UTF8.GetBytes(Failure ?? ""));
+        writer.WriteVarint(FailedAt?.UtcTicks ?? 0);
+        writer.WriteVarint(LastLogIndex);
+        writer.WriteVarint(Generation);
+        writer.WriteVarint(FullBackupAge.Ticks);
+        writer.WriteInt64((long)OriginHistoryId);
+        writer.WriteVarint(SharedRevision);
         // Without encryption and erasure the bytes stay those of earlier builds, which may have to resume a restore that sends this record.
         if (KeyId == 0 && !HasMixedKeys && ErasedRevision == 0)
             return;
-        writer.Fixed(KeyId);
-        writer.Byte(HasMixedKeys ? (byte)1 : (byte)0);
+        writer.WriteInt64(KeyId);
+        writer.WriteByte(HasMixedKeys ? (byte)1 : (byte)0);
         if (ErasedRevision == 0)
             return;
-        writer.Varint(ErasedRevision);
-        writer.Varint(UnerasedGeneration);
+        writer.WriteVarint(ErasedRevision);
+        writer.WriteVarint(LastGenerationBeforeErasure);
     });
 
-    private static string ReadText(ref FieldReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);
+    private static string ReadText(ref FieldReader reader) => Encoding.UTF8.GetString(reader.ReadBytes().Span);
 
     private static DateTimeOffset? ReadTime(ref FieldReader reader) =>
-        reader.Varint(DateTimeOffset.MaxValue.UtcTicks) is not 0 and var ticks ? new DateTimeOffset(ticks, TimeSpan.Zero) : null;
+        reader.ReadVarint(DateTimeOffset.MaxValue.UtcTicks) is not 0 and var ticks ? new DateTimeOffset(ticks, TimeSpan.Zero) : null;
 }

@@ -17,19 +17,19 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
 
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
-        PrivateFiles.CreateDirectory(_folder);
+        OwnerOnlyFiles.CreateDirectory(_folder);
         string path = Path.Combine(_folder, name);
         try
         {
-            PrivateFiles.Create(path + PartialSuffix).Dispose();
+            OwnerOnlyFiles.Create(path + PartialSuffix).Dispose();
             using (IStorageDirectory directory = OsDirectory.Open(_folder))
             using (IStorageFile file = directory.Open(name + PartialSuffix))
                 Copy(content, file);
-            PrivateFiles.Move(path + PartialSuffix, path);
+            OwnerOnlyFiles.Move(path + PartialSuffix, path);
         }
         finally
         {
-            BusyFiles.Delete(path + PartialSuffix);
+            RetryingFileOperations.Delete(path + PartialSuffix);
         }
         return Task.CompletedTask;
     }
@@ -38,7 +38,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
     {
         try
         {
-            return Task.FromResult<Stream>(new ReadOnceFile(Path.Combine(_folder, name)));
+            return Task.FromResult<Stream>(new CacheEvictingFileStream(Path.Combine(_folder, name)));
         }
         catch (DirectoryNotFoundException missing)
         {
@@ -63,7 +63,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
-        BusyFiles.Delete(Path.Combine(_folder, name));
+        RetryingFileOperations.Delete(Path.Combine(_folder, name));
         return Task.CompletedTask;
     }
 

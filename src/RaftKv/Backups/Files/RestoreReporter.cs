@@ -9,12 +9,12 @@ internal sealed class RestoreReporter(TimeProvider time, Action<string> inform, 
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
-    private long? _progressAt = time.GetTimestamp();
-    private long? _retryAt;
+    private long? _progressReportedAt = time.GetTimestamp();
+    private long? _retryReportedAt;
 
-    public void Progress(Func<string> describe) => Report(ref _progressAt, () => inform(describe()));
+    public void ReportProgress(Func<string> describe) => Report(ref _progressReportedAt, () => inform(describe()));
 
-    public void Retry(string warning) => Report(ref _retryAt, () => warn(warning));
+    public void ReportRetry(string warning) => Report(ref _retryReportedAt, () => warn(warning));
 
     public void Warn(string warning)
     {

@@ -31,7 +31,7 @@ internal sealed class BootstrapRestore(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
-    private readonly DedicatedThreads _threads = new(node.Time);
+    private readonly BlockingJobRunner _threads = new(node.Time);
 
     /// <summary>
     /// Completes when the member's store is usable. Waits only if the store is partly restored, or is empty with a restore configured.
@@ -47,13 +47,13 @@ internal sealed class BootstrapRestore(
         return Task.CompletedTask;
     }
 
-    private bool IsPending(out LoadProgress? progress)
+    private bool IsPending(out BackupLoadProgress? progress)
     {
         machine.Readers.Enter();
         try
         {
             using MvccReadTransaction view = machine.Store.BeginRead();
-            progress = LoadProgress.Decode(view.GetBlob(BlobNames.Load.Span));
+            progress = BackupLoadProgress.Decode(view.GetBlob(BlobNames.RestoreProgress.Span));
             if (progress is not null && progress.Revision != view.Revision)
             {
                 throw BackupCatalog.RestoreError(
@@ -70,14 +70,14 @@ internal sealed class BootstrapRestore(
 
     private async Task RunAsync()
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         LogStep("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
         try
         {
             while (IsPending(out _))
             {
-                if (node.Status.StopReason is { } stopped)
-                    throw stopped;
+                if (node.Status.StopReason is { } stopReason)
+                    throw stopReason;
                 if (node.Status.Raft.Role == Role.Leader)
                     await RestoreAsLeaderAsync().InPlace();
                 await _threads.Pause(PollInterval, cancellationToken);
@@ -96,7 +96,7 @@ internal sealed class BootstrapRestore(
         try
         {
             await _threads.Wait(node.ReadBarrierAsync(cancellationToken));
-            if (!IsPending(out LoadProgress? progress))
+            if (!IsPending(out BackupLoadProgress? progress))
                 return;
             if (options.Restore is not { } restore)
             {
@@ -126,41 +126,42 @@ internal sealed class BootstrapRestore(
     private async Task RestoreAsync(RestoreOptions restore, RestorePosition? resumeAt)
     {
         RestoreReporter reporter = new(_threads.Scheduler, LogStep, Warn);
-        BackupReader reader = new(BackupReader.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken)
+        BackupReader reader = new(BackupReader.ResolveTarget(restore.Folder, restore.Target), node.Time, reporter, cancellationToken)
         {
-            Keys = restore.ReadKeys().Union(options.ReadBackupKeys()),
+            Keys = restore.ReadEncryptionKeys().Union(options.ReadBackupKeys()),
         };
         BackupCatalog catalog = new(reader);
         RestorePlan plan = resumeAt is null
-            ? catalog.Choose(restore, options.TimeProvider.GetUtcNow())
-            : catalog.Resume(resumeAt.LastFile, resumeAt.Revision, resumeAt.NewestRevision);
+            ? catalog.ChoosePlan(restore, options.TimeProvider.GetUtcNow())
+            : catalog.ResumePlan(resumeAt.LastFile, resumeAt.Revision, resumeAt.NewestRevision);
         if (plan.Warning is { } warning)
             Warn(warning);
-        LogStep($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {reader}");
+        LogStep($"restores revision {plan.Revision} of {BackupFileName.Describe(plan.LastChangeFile.Time)} from {reader}");
         StoreMemory memory = options.DivideMemory();
         // Every attempt builds this store again, and the log makes its content durable.
-        using UnflushedDirectory scratch = new(machine.Directory.OpenDirectory(ScratchFolder));
+        using NonFlushingDirectory scratch = new(machine.Directory.OpenDirectory(ScratchFolder));
         using MvccStore store = new RestoredStoreBuilder(
             reader, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
-            RestoredState.Finish(batch);
+            RestoredStateCleaner.RemoveOldClusterState(batch);
             batch.Compact(batch.Revision);
             batch.Commit(store.Applied);
         }
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
         RestorePosition start = resumeAt
-            ?? new(plan.Last, plan.Revision, plan.NewestRevision, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth, Offset: 0);
+            ?? new(plan.LastChangeFile, plan.Revision, plan.NewestRevision, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth,
+                Offset: 0);
         using MvccReadTransaction view = store.BeginRead();
         long revision = plan.NewestRevision + StoreRecovery.RevisionBump;
         await SendAsync(Split(Encode(view, revision, start.HasLeaseTimes, memory.AnswerBytes), start, reporter)).InPlace();
         LogStep($"has restored the backup; the cluster begins at revision {revision}");
     }
 
-    private async Task SendAsync(IEnumerable<Piece> pieces)
+    private async Task SendAsync(IEnumerable<EncodedLoadCommand> pieces)
     {
-        Queue<(Piece, Task)> inFlight = new();
-        foreach (Piece piece in pieces)
+        Queue<(EncodedLoadCommand, Task)> inFlight = new();
+        foreach (EncodedLoadCommand piece in pieces)
         {
             await ConfirmAsync(inFlight, inFlightMax: PiecesInFlightMax - 1).InPlace();
             if (!IsApplied(piece, out _))
@@ -174,7 +175,7 @@ internal sealed class BootstrapRestore(
     {
         Invariant.Check(view.CompactedRevision == view.Revision);
         BackupEntryWriter entries = new();
-        CompactedVersionScan versions = view.ScanCompactedVersions(sortBytes);
+        CompactedVersionCursor versions = view.ScanCompactedVersions(sortBytes);
         while (versions.TryCopyNext(out StoredVersion version))
         {
             if (!version.IsDeletion)
@@ -186,9 +187,9 @@ internal sealed class BootstrapRestore(
         }
         entries.WriteRecord(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
         yield return entries.Written;
-        ClockTime? clock = hasLeaseTimes ? ClockRecord.Read(view).Reading.Time : null;
-        foreach (ReadOnlyMemory<byte> table in StoreTables.EncodeLeases(StoreTables.ListerFor(view), clock).Concat(
-            StoreTables.EncodeRecords(StoreTables.ListerFor(view))))
+        ClusterTime? clock = hasLeaseTimes ? ClusterClockRecord.Read(view).Reading.Time : null;
+        foreach (ReadOnlyMemory<byte> table in LeaseAndRecordTables.EncodeLeases(LeaseAndRecordTables.ListerFor(view), clock).Concat(
+            LeaseAndRecordTables.EncodeRecords(LeaseAndRecordTables.ListerFor(view))))
             yield return table;
         entries.Clear();
         entries.WriteEnd(revision);
@@ -196,7 +197,7 @@ internal sealed class BootstrapRestore(
     }
 
     // Skips the bytes that are already applied, and splits the rest into commands that fit a request.
-    private IEnumerable<Piece> Split(IEnumerable<ReadOnlyMemory<byte>> chunks, RestorePosition start, RestoreReporter reporter)
+    private IEnumerable<EncodedLoadCommand> Split(IEnumerable<ReadOnlyMemory<byte>> chunks, RestorePosition start, RestoreReporter reporter)
     {
         byte[] source = start.EncodeSource();
         long offset = 0;
@@ -205,14 +206,15 @@ internal sealed class BootstrapRestore(
             for (int at = (int)Math.Clamp(start.Offset - offset, 0, chunk.Length); at < chunk.Length; at += _pieceBytes)
             {
                 ReadOnlyMemory<byte> bytes = chunk.Slice(at, Math.Min(_pieceBytes, chunk.Length - at));
-                yield return new Piece(source, offset + at, bytes.Length, CommandCodec.Write(new LoadCommand(source, offset + at, bytes)));
+                yield return new EncodedLoadCommand(
+                    source, offset + at, bytes.Length, CommandCodec.Write(new LoadBackupCommand(source, offset + at, bytes)));
             }
             offset += chunk.Length;
-            reporter.Progress(() => $"has sent {FindingText.Size(offset)} of the restored state to the cluster");
+            reporter.ReportProgress(() => $"has sent {FindingFormatter.FormatSize(offset)} of the restored state to the cluster");
         }
     }
 
-    private async Task TryProposeAsync(Piece piece)
+    private async Task TryProposeAsync(EncodedLoadCommand piece)
     {
         try
         {
@@ -225,11 +227,11 @@ internal sealed class BootstrapRestore(
     }
 
     // The store rejects all pieces after a missing one. So after a retry, confirm every piece in flight before sending another.
-    private async Task ConfirmAsync(Queue<(Piece, Task)> inFlight, int inFlightMax)
+    private async Task ConfirmAsync(Queue<(EncodedLoadCommand, Task)> inFlight, int inFlightMax)
     {
         while (inFlight.Count > inFlightMax)
         {
-            (Piece piece, Task proposal) = inFlight.Dequeue();
+            (EncodedLoadCommand piece, Task proposal) = inFlight.Dequeue();
             await _threads.Wait(proposal);
             if (CheckApplied(piece))
                 continue;
@@ -239,7 +241,7 @@ internal sealed class BootstrapRestore(
     }
 
     // A member that has lost leadership keeps proposing through the new leader, which is faster than having that leader rebuild the state.
-    private async Task RetryAsync(Piece piece)
+    private async Task RetryAsync(EncodedLoadCommand piece)
     {
         while (!CheckApplied(piece))
         {
@@ -247,9 +249,9 @@ internal sealed class BootstrapRestore(
             {
                 await _threads.Wait(node.ProposeAsync(piece.Command, cancellationToken));
             }
-            catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
+            catch (RaftKvException noSpace) when (noSpace.Error == RaftKvError.NoSpace)
             {
-                throw BackupCatalog.RestoreError($"The backup cannot be restored: {full.Message}", full);
+                throw BackupCatalog.RestoreError($"The backup cannot be restored: {noSpace.Message}", noSpace);
             }
             catch (RaftKvException) when (node.Status.StopReason is null)
             {
@@ -261,13 +263,13 @@ internal sealed class BootstrapRestore(
         }
     }
 
-    private bool IsApplied(Piece piece, out LoadProgress? progress) => !IsPending(out progress)
+    private bool IsApplied(EncodedLoadCommand piece, out BackupLoadProgress? progress) => !IsPending(out progress)
         || (progress?.Offset >= piece.Offset + piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
 
     // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
-    private bool CheckApplied(Piece piece)
+    private bool CheckApplied(EncodedLoadCommand piece)
     {
-        if (IsApplied(piece, out LoadProgress? progress))
+        if (IsApplied(piece, out BackupLoadProgress? progress))
             return true;
         if (progress is null || (progress.Offset == piece.Offset && progress.Source.Span.SequenceEqual(piece.Source.Span)))
             return false;
@@ -279,6 +281,6 @@ internal sealed class BootstrapRestore(
 
     private void Warn(string warning) => BackupLog.RestoreWarning(StoreLog.Of(options), node.Status.NodeId, warning);
 
-    // An encoded LoadCommand, and its place in the stream.
-    private sealed record Piece(ReadOnlyMemory<byte> Source, long Offset, int Length, ReadOnlyMemory<byte> Command);
+    // An encoded LoadBackupCommand, and its place in the stream.
+    private sealed record EncodedLoadCommand(ReadOnlyMemory<byte> Source, long Offset, int Length, ReadOnlyMemory<byte> Command);
 }

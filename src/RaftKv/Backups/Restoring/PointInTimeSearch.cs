@@ -13,23 +13,24 @@ internal static class PointInTimeSearch
     /// <param name="now">The current time. A file dated after it is blamed on a fast clock, unless the requested time is in the future too.</param>
     /// <returns>The file, or null if all files were saved later.</returns>
     /// <exception cref="RaftKvException">The timestamps near the requested time contradict the order of the files.</exception>
-    public static BackupName? Choose(BackupName[] files, DateTimeOffset time, DateTimeOffset now)
+    public static BackupFileName? Choose(BackupFileName[] files, DateTimeOffset time, DateTimeOffset now)
     {
-        bool IsInFuture(BackupName file) => file.Time > now + ClockTolerance && time <= now + ClockTolerance;
+        bool IsInFuture(BackupFileName file) => file.Time > now + ClockTolerance && time <= now + ClockTolerance;
 
         int index = Array.FindLastIndex(files, file => file.Time <= time);
-        if (index >= 0 && Array.Find(files[..index], file => file.Time - files[index].Time > BackupName.SkewMax && !IsInFuture(file)) is { } earlier)
+        if (index >= 0
+            && Array.Find(files[..index], file => file.Time - files[index].Time > BackupFileName.ClockSkewMax && !IsInFuture(file)) is { } earlier)
             throw AmbiguousTimeError(time, earlier, files[index]);
         if (index + 1 < files.Length && files[index + 1] is var next
-            && (IsInFuture(next) || Array.Exists(files[(index + 1)..], file => next.Time - file.Time > BackupName.SkewMax)))
+            && (IsInFuture(next) || Array.Exists(files[(index + 1)..], file => next.Time - file.Time > BackupFileName.ClockSkewMax)))
         {
             throw AmbiguousTimeError(time, files[Math.Max(0, index)], next);
         }
         return index < 0 ? null : files[index];
     }
 
-    private static RaftKvException AmbiguousTimeError(DateTimeOffset time, BackupName first, BackupName second) => BackupCatalog.RestoreError(
-        $"The restore time {BackupName.Describe(time)} is ambiguous, because a member's clock was wrong: revision {first.Revision} is dated "
-        + $"{BackupName.Describe(first.Time)} and revision {second.Revision} is dated {BackupName.Describe(second.Time)}. Restore a revision instead "
-        + "of a time.");
+    private static RaftKvException AmbiguousTimeError(DateTimeOffset time, BackupFileName first, BackupFileName second) => BackupCatalog.RestoreError(
+        $"The restore time {BackupFileName.Describe(time)} is ambiguous, because a member's clock was wrong: revision {first.Revision} is dated "
+        + $"{BackupFileName.Describe(first.Time)} and revision {second.Revision} is dated {BackupFileName.Describe(second.Time)}. Restore a "
+        + "revision instead of a time.");
 }

@@ -2,10 +2,10 @@ namespace RaftKv.Backups;
 
 /// <summary>The backup files that produce the requested state.</summary>
 /// <param name="History">The backup history that contains the files.</param>
-/// <param name="Last">The change file that contains the requested state.</param>
+/// <param name="LastChangeFile">The change file that contains the requested state.</param>
 /// <param name="Revision">The revision to restore: the file's last revision, or one within the file.</param>
 /// <param name="NewestRevision">The highest known revision of the cluster, or of any cluster restored from it.</param>
-internal sealed record RestorePlan(BackupHistory History, BackupName Last, long Revision, long NewestRevision)
+internal sealed record RestorePlan(BackupHistory History, BackupFileName LastChangeFile, long Revision, long NewestRevision)
 {
     /// <summary>The histories that <see cref="History"/> replaces, newest first.</summary>
     public IReadOnlyList<BackupHistory> Predecessors { get; init; } = [];
@@ -17,19 +17,20 @@ internal sealed record RestorePlan(BackupHistory History, BackupName Last, long 
     public string? Warning { get; init; }
 
     /// <summary>The full backups that the restore can start from, newest first. Each produces the same state.</summary>
-    public IEnumerable<BackupName> Fulls => History.FullsBefore(Last).Where(full => full.Revision <= Revision);
+    public IEnumerable<BackupFileName> FullBackups => History.FullBackupsBefore(LastChangeFile).Where(full => full.Revision <= Revision);
 
     /// <summary>Describes the newest state that can be restored without the given files, for an error message.</summary>
-    public string DescribeFallback(IReadOnlyCollection<BackupName> unusable)
+    public string DescribeFallback(IReadOnlyCollection<BackupFileName> unusable)
     {
-        if (Predecessors.Prepend(History.Without(unusable)).Select(LastOf).FirstOrDefault(static file => file is not null) is not { } last)
+        if (Predecessors.Prepend(History.Without(unusable)).Select(LastRestorableFile)
+            .FirstOrDefault(static file => file is not null) is not { } last)
             return "No earlier state can be restored.";
         string hint = last.History == History.Id
             ? ""
-            : $" To restore it, name the earlier history {BackupName.Describe(last.History)} (--history, or Restore:History).";
-        return $"The last state that can be restored is revision {last.Revision} of {BackupName.Describe(last.Time)}.{hint}";
+            : $" To restore it, name the earlier history {BackupFileName.Describe(last.History)} (--history, or Restore:History).";
+        return $"The last state that can be restored is revision {last.Revision} of {BackupFileName.Describe(last.Time)}.{hint}";
 
-        BackupName? LastOf(BackupHistory history) =>
-            history.Restorable().LastOrDefault(entry => history.Id != History.Id || entry.Changes.Revision <= Revision).Changes;
+        BackupFileName? LastRestorableFile(BackupHistory history) =>
+            history.RestorableFiles().LastOrDefault(entry => history.Id != History.Id || entry.Changes.Revision <= Revision).Changes;
     }
 }

@@ -10,22 +10,22 @@ namespace RaftKv.Backups;
 /// <param name="NewestRevision">The plan's <see cref="RestorePlan.NewestRevision"/> revision.</param>
 /// <param name="HasLeaseTimes">Whether the stream includes the remaining times of leases.</param>
 /// <param name="Offset">The number of bytes that the cluster has already applied.</param>
-internal sealed record RestorePosition(BackupName LastFile, long Revision, long NewestRevision, bool HasLeaseTimes, long Offset)
+internal sealed record RestorePosition(BackupFileName LastFile, long Revision, long NewestRevision, bool HasLeaseTimes, long Offset)
 {
     private const string LeaseTimesFlag = "times";
 
-    public static RestorePosition Decode(LoadProgress progress)
+    public static RestorePosition Decode(BackupLoadProgress progress)
     {
         string[] fields = Encoding.ASCII.GetString(progress.Source.Span).Split(' ');
         return new RestorePosition(
-            BackupName.Parse(fields[0])!,
+            BackupFileName.Parse(fields[0])!,
             long.Parse(fields[1], CultureInfo.InvariantCulture),
             long.Parse(fields[2], CultureInfo.InvariantCulture),
             HasLeaseTimes: fields[^1] == LeaseTimesFlag,
             progress.Offset);
     }
 
-    /// <summary>Returns the text of <see cref="LoadProgress.Source"/>. It is stored, and members of other releases read it.</summary>
+    /// <summary>Returns the text of <see cref="BackupLoadProgress.Source"/>. It is stored, and members of other releases read it.</summary>
     public byte[] EncodeSource()
     {
         string source = string.Create(CultureInfo.InvariantCulture, $"{LastFile} {Revision} {NewestRevision}");

@@ -21,19 +21,19 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     /// </exception>
     public MvccStore Build(IStorageDirectory directory, bool keepsHistory)
     {
-        IReadOnlyList<BackupName> changes = plan.History.Between(CopyFull(directory), plan.Last);
+        IReadOnlyList<BackupFileName> changes = plan.History.ChangeFilesBetween(CopyUsableFullBackup(directory), plan.LastChangeFile);
         MvccStore store = MvccStore.Open(directory, options);
         try
         {
-            using ChangeReplay replay = new(store, plan.Revision, keepsHistory);
-            foreach ((int done, (BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)) in reader.ReadAll(changes).Index())
+            using ChangeFileReplayer replay = new(store, plan.Revision, keepsHistory);
+            foreach ((int done, (BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)) in reader.ReadAll(changes).Index())
             {
                 progress?.Invoke(done + 1, changes.Count + 1);
                 Apply(replay, file, WithProgress(
                     content, size => $"has applied {done} of {changes.Count} change files, and has read {size} of {file}"));
             }
-            replay.Complete(new BackupState { History = plan.History.Id, KeyId = reader.LastKeyId });
-            Warning = LaterErasure.Describe(reader, plan) is { } erasure ? $"{replay.Warning} {erasure}".TrimStart() : replay.Warning;
+            replay.Complete(new BackupState { HistoryId = plan.History.Id, KeyId = reader.LastKeyId });
+            Warning = UndoneErasureDetector.Describe(reader, plan) is { } erasure ? $"{replay.Warning} {erasure}".TrimStart() : replay.Warning;
             if (Warning is not null)
                 reader.Reporter?.Warn(Warning);
             progress?.Invoke(changes.Count + 1, changes.Count + 1);
@@ -49,7 +49,7 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     /// <summary>Whether an exception indicates an unusable backup file, as opposed to a failure of the local disk.</summary>
     public static bool IsBadFileError(Exception error) => error is InvalidDataException or StorageCorruptException or FileNotFoundException;
 
-    private void Apply(ChangeReplay replay, BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)
+    private void Apply(ChangeFileReplayer replay, BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
         try
         {
@@ -62,11 +62,11 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     }
 
     // If a full backup is unusable, falls back to an older one. That produces the same state with more changes to replay.
-    private BackupName CopyFull(IStorageDirectory directory)
+    private BackupFileName CopyUsableFullBackup(IStorageDirectory directory)
     {
-        List<BackupName> unusable = [];
+        List<BackupFileName> unusable = [];
         Exception? firstError = null;
-        foreach (BackupName full in plan.Fulls)
+        foreach (BackupFileName full in plan.FullBackups)
         {
             try
             {
@@ -88,10 +88,10 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
         throw UnusableFileError(unusable, firstError!);
     }
 
-    private void Copy(BackupName full, IStorageDirectory directory)
+    private void Copy(BackupFileName full, IStorageDirectory directory)
     {
         progress?.Invoke(0, 1);
-        using StoreImport copy = new(directory);
+        using StoreImporter copy = new(directory);
         foreach (ReadOnlyMemory<byte> piece in WithProgress(reader.Read(full), size => $"has read {size} of the full backup {full}"))
             copy.Write(piece.Span);
         copy.Verify().Complete();
@@ -103,11 +103,11 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
         foreach (ReadOnlyMemory<byte> piece in content)
         {
             bytes += piece.Length;
-            reader.Reporter?.Progress(() => describe(FindingText.Size(bytes)));
+            reader.Reporter?.ReportProgress(() => describe(FindingFormatter.FormatSize(bytes)));
             yield return piece;
         }
     }
 
-    private RaftKvException UnusableFileError(List<BackupName> files, Exception cause) => BackupCatalog.RestoreError(
+    private RaftKvException UnusableFileError(List<BackupFileName> files, Exception cause) => BackupCatalog.RestoreError(
         $"{files[0]} in {reader} cannot be restored: {cause.Message.TrimEnd('.')}. {plan.DescribeFallback(files)}", cause);
 }

@@ -12,11 +12,11 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     // A file is unusable if it fails this often in a row, although the target could be listed before each retry.
     private const int AttemptsMax = 5;
 
-    private readonly Queue<BackupName> _unchecked = new();
+    private readonly Queue<BackupFileName> _uncheckedFiles = new();
     private volatile BackupJob? _job;
-    private BackupName? _full;
-    private (BackupName File, Exception Cause)? _failed;
-    private (BackupName File, int Attempts)? _suspect;
+    private BackupFileName? _fullBackup;
+    private (BackupFileName File, Exception Cause)? _failed;
+    private (BackupFileName File, int Attempts)? _fileToRetry;
     private bool _isResultWanted;
     private long _bytesRead;
     private (long Since, double Intervals) _cooldown;
@@ -25,7 +25,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     public BackupJob? Job => _job;
 
     /// <summary>Whether a file has failed and waits for a retry. List the target first, so that an outage is not blamed on the file.</summary>
-    public bool HasSuspect => _suspect is not null && _job is null;
+    public bool HasFileToRetry => _fileToRetry is not null && _job is null;
 
     private bool IsIdle => _job is not { Completion.IsCompleted: false };
 
@@ -33,37 +33,37 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     /// Queues the files to check, unless files from the previous call remain. The next job always opens the full backup, because lifecycle rules
     /// archive the oldest and largest files first.
     /// </summary>
-    public void Enqueue(BackupName full, IEnumerable<BackupName> changes)
+    public void Enqueue(BackupFileName full, IEnumerable<BackupFileName> changes)
     {
-        _full = full;
-        if (_unchecked.Count > 0)
+        _fullBackup = full;
+        if (_uncheckedFiles.Count > 0)
             return;
-        foreach (BackupName file in changes.Prepend(full))
-            _unchecked.Enqueue(file);
+        foreach (BackupFileName file in changes.Prepend(full))
+            _uncheckedFiles.Enqueue(file);
     }
 
     /// <summary>Forgets all planned files, and the result of a running job.</summary>
     public void Clear()
     {
-        _unchecked.Clear();
-        (_full, _suspect, _isResultWanted) = (null, null, false);
+        _uncheckedFiles.Clear();
+        (_fullBackup, _fileToRetry, _isResultWanted) = (null, null, false);
     }
 
     /// <summary>Returns the defect that the finished job found, or null. Each result is returned only once.</summary>
-    public (BackupName File, string Defect)? TakeResult()
+    public (BackupFileName File, string Defect)? TakeResult()
     {
         if (!IsIdle || _job is null)
             return null;
         _job = null;
         if (_bytesRead > 0)
             _cooldown = (time.GetTimestamp(), _bytesRead / BytesPerInterval);
-        int attempts = 1 + (_suspect?.Attempts ?? 0);
-        _suspect = null;
+        int attempts = 1 + (_fileToRetry?.Attempts ?? 0);
+        _fileToRetry = null;
         if (!_isResultWanted || _failed is not var (file, cause))
             return null;
         if (cause is InvalidDataException || attempts == AttemptsMax)
             return (file, cause.Message);
-        _suspect = (file, attempts);
+        _fileToRetry = (file, attempts);
         return null;
     }
 
@@ -74,11 +74,11 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
             return;
         if (time.GetElapsedTime(_cooldown.Since) / settings.Interval < _cooldown.Intervals)
             count = 0;
-        BackupName[] files = _suspect is var (suspect, _)
+        BackupFileName[] files = _fileToRetry is var (suspect, _)
             ? [suspect]
-            : [.. Enumerable.Range(0, Math.Min(count, _unchecked.Count)).Select(_ => _unchecked.Dequeue())];
-        BackupName? openOnlyFile = _suspect is not null || files.Contains(_full) ? null : _full;
-        _full = null;
+            : [.. Enumerable.Range(0, Math.Min(count, _uncheckedFiles.Count)).Select(_ => _uncheckedFiles.Dequeue())];
+        BackupFileName? openOnlyFile = _fileToRetry is not null || files.Contains(_fullBackup) ? null : _fullBackup;
+        _fullBackup = null;
         if (files.Length == 0 && openOnlyFile is null)
             return;
         BackupJob job = newJob();
@@ -87,9 +87,9 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
         _job = job;
     }
 
-    private async Task RunAsync(BackupJob job, BackupName[] files, BackupName? openOnlyFile)
+    private async Task RunAsync(BackupJob job, BackupFileName[] files, BackupFileName? openOnlyFile)
     {
-        foreach (BackupName name in files)
+        foreach (BackupFileName name in files)
         {
             job.ReportProgress();
             try
@@ -100,7 +100,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
                     continue;
                 if (!file.CanSeek)
                     _bytesRead += job.ReadFile(name, file).Sum(static piece => (long)piece.Length);
-                else if (!BackupFrames.HasFinalFrame(file))
+                else if (!BackupFrameCodec.HasFinalFrame(file))
                     throw new InvalidDataException("it is cut off");
             }
             catch (Exception e) when (!job.IsCancelled)

@@ -16,16 +16,16 @@ internal sealed class BackupJob
     private readonly Lock _lock = new();
     private readonly StoreReader _reader;
     private readonly IBackupTarget _target;
-    private readonly BackupKeys _keys;
-    private readonly DedicatedThreads _threads;
+    private readonly BackupKeyRing _keys;
+    private readonly BlockingJobRunner _threads;
     private readonly WorkThrottle _throttle;
     private readonly long _start;
     private (MvccStore Store, IDisposable View)? _openView;
 
-    public BackupJob(IBackupTarget target, BackupKeys keys, StoreReader reader, DedicatedThreads threads)
+    public BackupJob(IBackupTarget target, BackupKeyRing keys, StoreReader reader, BlockingJobRunner threads)
     {
         (_target, _keys, _reader, _threads, _start) = (target, keys, reader, threads, threads.Time.GetTimestamp());
-        _throttle = new WorkThrottle(threads.Time, length => threads.Sleep(length, _cancellation.Token), threads.Scheduler.Processors);
+        _throttle = new WorkThrottle(threads.Time, length => threads.Sleep(length, _cancellation.Token), threads.Scheduler.ProcessorCount);
     }
 
     /// <summary>Completes when the work has finished. Null until <see cref="Start"/> is called.</summary>
@@ -45,7 +45,7 @@ internal sealed class BackupJob
     /// <param name="expectedBytes">The approximate length of the file that the work writes, or 0 if it is unknown.</param>
     public void Start(Func<Task> work, long expectedBytes = 0) => Completion = _threads.Run(async () =>
     {
-        TransferContext.Current = new TransferContext(_throttle.RecordProgress, expectedBytes);
+        BackupTransferContext.Current = new BackupTransferContext(_throttle.RecordProgress, expectedBytes);
         try
         {
             await work().InPlace();
@@ -59,7 +59,7 @@ internal sealed class BackupJob
 
     /// <summary>Opens a view of the store. The view's pages are not reused until <see cref="CloseView"/> is called.</summary>
     public T OpenView<T>(Func<MvccStore, T> open)
-        where T : IDisposable => _reader.Use(store =>
+        where T : IDisposable => _reader.WithStore(store =>
     {
         lock (_lock)
         {
@@ -72,7 +72,7 @@ internal sealed class BackupJob
     });
 
     /// <summary>Reads from the held view. Throws if the view was released, or if the store was replaced since the view was opened.</summary>
-    public T Read<T>(Func<T> read) => _reader.Use(store =>
+    public T Read<T>(Func<T> read) => _reader.WithStore(store =>
     {
         lock (_lock)
         {
@@ -104,7 +104,7 @@ internal sealed class BackupJob
     /// <summary>Records progress, and pauses if the throttle requires it.</summary>
     public void ReportProgress()
     {
-        _throttle.Step();
+        _throttle.ThrottleAfterStep();
         _cancellation.Token.ThrowIfCancellationRequested();
     }
 
@@ -138,7 +138,7 @@ internal sealed class BackupJob
     }
 
     /// <summary>Whether a file can be opened. If not, an audit finds out whether the file or the target is at fault.</summary>
-    public async Task<bool> CanOpenAsync(BackupName name)
+    public async Task<bool> CanOpenAsync(BackupFileName name)
     {
         try
         {
@@ -157,8 +157,8 @@ internal sealed class BackupJob
     /// <param name="findDefect">Checks the source data before the view is released. Returns a description of the defect, or null.</param>
     public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content, Func<string?>? findDefect = null)
     {
-        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFile.Write(name, Throttled(content), _keys).GetEnumerator())
-        using (PieceStream stream = new(frames))
+        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFileCodec.Write(name, Throttled(content), _keys).GetEnumerator())
+        using (ChunkEnumeratorStream stream = new(frames))
             await _threads.Wait(_target.WriteAsync(name, stream, _cancellation.Token), _cancellation.Token);
         string? defect = findDefect?.Invoke();
         CloseView();
@@ -167,7 +167,7 @@ internal sealed class BackupJob
         try
         {
             using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException($"{name} was written to {_target}, but is not there.");
-            foreach (ReadOnlyMemory<byte> _ in BackupFile.Read(name, file, _keys))
+            foreach (ReadOnlyMemory<byte> _ in BackupFileCodec.Read(name, file, _keys))
                 ReportProgress();
         }
         catch (InvalidDataException damage)
@@ -177,7 +177,7 @@ internal sealed class BackupJob
     }
 
     /// <summary>Returns the verified content of an open file, at the pace of the job.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream bytes) => Throttled(BackupFile.Read(name, bytes, _keys));
+    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream bytes) => Throttled(BackupFileCodec.Read(name, bytes, _keys));
 
     private IEnumerable<ReadOnlyMemory<byte>> Throttled(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
     {

@@ -16,32 +16,33 @@ internal sealed class BackupKeyMonitor : IDisposable
     private readonly BackupSettings _settings;
     private readonly ITimer? _timer;
     private Task _check = Task.CompletedTask;
-    private string? _logged;
+    private string? _lastLoggedMismatch;
 
-    public BackupKeyMonitor(IRaftNode node, BackupSettings settings, DedicatedThreads threads, Func<BackupState> readState)
+    public BackupKeyMonitor(IRaftNode node, BackupSettings settings, BlockingJobRunner threads, Func<BackupState> readState)
     {
         (_node, _settings) = (node, settings);
         if (settings.Keys.Current is null)
             return;
         TimeSpan period = settings.Interval > PeriodMin ? settings.Interval : PeriodMin;
         // Run the check on another thread, because reading the state may block on the disk, and a timer callback must not block.
-        _timer = node.Time.CreateTimer(_ => _check = _check.IsCompleted ? threads.Run(() => Log(readState())) : _check, null, period, period);
+        _timer = node.Time.CreateTimer(
+            _ => _check = _check.IsCompleted ? threads.Run(() => LogNewMismatch(readState())) : _check, null, period, period);
     }
 
     /// <summary>Describes the mismatch, or returns null. The leader reports its own problems as the failure of a backup.</summary>
     public string? FindMismatch(BackupState state) => _node.Status is var status && status.Raft.Leader is var leader
         && leader != NodeId.None && leader != status.NodeId
-            ? EncryptionCheck.FindMismatch(state, _settings.Keys)
+            ? BackupKeyValidator.FindMismatch(state, _settings.Keys)
             : null;
 
     public void Dispose() => _timer?.Dispose();
 
-    private Task Log(BackupState state)
+    private Task LogNewMismatch(BackupState state)
     {
         string? mismatch = FindMismatch(state);
-        if (mismatch is not null && mismatch != _logged)
+        if (mismatch is not null && mismatch != _lastLoggedMismatch)
             BackupLog.KeyMismatch(_settings.Logger, _node.Status.NodeId, mismatch);
-        _logged = mismatch;
+        _lastLoggedMismatch = mismatch;
         return Task.CompletedTask;
     }
 }

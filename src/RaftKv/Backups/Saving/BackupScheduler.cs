@@ -32,14 +32,14 @@ internal sealed class BackupScheduler : IDisposable
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
-    private readonly DedicatedThreads _threads;
+    private readonly BlockingJobRunner _threads;
     private readonly Func<BackupWriter> _createWriter;
-    private readonly BackupKeyMonitor _encryption;
+    private readonly BackupKeyMonitor _keyMonitor;
     private readonly ITimer _timer;
     private readonly Lock _lock = new();
     private BackupWriter? _writer;
-    private BackupJob? _round;
-    private BackupJob? _finalRound;
+    private BackupJob? _roundJob;
+    private BackupJob? _finalRoundJob;
     private (DateTimeOffset? LastGood, long SeenAt) _lastObserved;
     private Task _cancellingJobs = Task.CompletedTask;
     private long? _steppedDownAt;
@@ -53,8 +53,8 @@ internal sealed class BackupScheduler : IDisposable
     {
         (_node, _machine, _reader, _settings, _lastObserved) = (node, machine, reader, settings, (null, settings.Timestamp));
         settings.WarnIfInsideDataDirectory();
-        _threads = new DedicatedThreads(node.Time);
-        _encryption = new BackupKeyMonitor(node, settings, _threads, ReadState);
+        _threads = new BlockingJobRunner(node.Time);
+        _keyMonitor = new BackupKeyMonitor(node, settings, _threads, ReadState);
         _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _threads);
         TimeSpan period = settings.Interval / 2 < TickIntervalMax ? settings.Interval / 2 : TickIntervalMax;
         _timer = node.Time.CreateTimer(static self => ((BackupScheduler)self!).OnTimer(), this, period, period);
@@ -69,13 +69,14 @@ internal sealed class BackupScheduler : IDisposable
             bool isOverdue = age > (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
             return new BackupStatus
             {
-                LastGood = state.LastGood,
-                Revision = state.GoodRevision,
+                LastGood = state.LastGoodTime,
+                Revision = state.LastGoodRevision,
                 Age = age,
                 IsOverdue = isOverdue,
                 Failure = isOverdue && _node.Status is { Raft.Configuration.Identity: 0, StopReason: null } && _node.Leader is not null
                     ? "The cluster's format is too old for backups: upgrade all members, and activate the format."
-                    : state.Failure ?? _encryption.FindMismatch(state) ?? (state is { Full: null, LastGood: not null } ? GapMessage : null),
+                    : state.Failure
+                        ?? _keyMonitor.FindMismatch(state) ?? (state is { LastFullBackup: null, LastGoodTime: not null } ? GapMessage : null),
                 FailedAt = state.FailedAt,
                 PruningFailure = Volatile.Read(ref _writer)?.Pruner.Failure,
             };
@@ -93,40 +94,40 @@ internal sealed class BackupScheduler : IDisposable
     }
 
     /// <summary>Describes what the erasure at a revision means for the backups.</summary>
-    public BackupErasure Describe(BackupState state, long erasure)
+    public BackupErasure DescribeErasure(BackupState state, long erasureRevision)
     {
-        bool isSaved = erasure > 0 && state.ErasedRevision >= erasure;
+        bool isSaved = erasureRevision > 0 && state.ErasedRevision >= erasureRevision;
         // The retention drops the older files once it has Keep newer scheduled backups.
-        long missing = _settings.Keep - (state.Generation - state.UnerasedGeneration);
-        double ticks = _settings.Now.UtcTicks + ((double)missing * _settings.FullInterval.Ticks) - state.FullAge.Ticks;
-        DateTimeOffset pruned = new((long)Math.Clamp(ticks, 0, DateTimeOffset.MaxValue.UtcTicks - TimeSpan.TicksPerDay), TimeSpan.Zero);
-        return new BackupErasure { IsSaved = isSaved, Failure = state.Failure, OlderPrunedAt = isSaved ? pruned : null };
+        long backupsUntilPruned = _settings.Keep - (state.Generation - state.LastGenerationBeforeErasure);
+        double ticks = _settings.Now.UtcTicks + ((double)backupsUntilPruned * _settings.FullInterval.Ticks) - state.FullBackupAge.Ticks;
+        DateTimeOffset prunedAt = new((long)Math.Clamp(ticks, 0, DateTimeOffset.MaxValue.UtcTicks - TimeSpan.TicksPerDay), TimeSpan.Zero);
+        return new BackupErasure { IsSaved = isSaved, Failure = state.Failure, OlderPrunedAt = isSaved ? prunedAt : null };
     }
 
     /// <summary>
     /// Returns the revision up to which a due compaction may proceed. Revisions that are not backed up yet are kept, unless the backup fails or times
     /// out.
     /// </summary>
-    public long AllowCompaction(long dueRevision)
+    public long LimitCompactionRevision(long dueRevision)
     {
         lock (_lock)
         {
-            long saved = _state.Last?.Revision ?? 0;
-            if (dueRevision <= saved || _state.Failure is not null)
+            long savedRevision = _state.LastChangeFile?.Revision ?? 0;
+            if (dueRevision <= savedRevision || _state.Failure is not null)
             {
                 _compactionDelay = null;
                 return dueRevision;
             }
             _isRoundRequested = true;
-            if (_compactionDelay?.Revision != saved)
-                _compactionDelay = (saved, _node.Time.GetTimestamp());
-            return _node.Time.GetElapsedTime(_compactionDelay.Value.Since) < _settings.Timeout ? saved : dueRevision;
+            if (_compactionDelay?.Revision != savedRevision)
+                _compactionDelay = (savedRevision, _node.Time.GetTimestamp());
+            return _node.Time.GetElapsedTime(_compactionDelay.Value.Since) < _settings.Timeout ? savedRevision : dueRevision;
         }
     }
 
     /// <summary>Saves the remaining changes if this member is the leader, and stops scheduling backups.</summary>
     /// <param name="timeout">How long to wait for the final backup.</param>
-    public async Task SaveLastAsync(TimeSpan timeout)
+    public async Task SaveFinalBackupAsync(TimeSpan timeout)
     {
         long start = _node.Time.GetTimestamp();
         TimeSpan formatWait = FormatWaitMax < timeout / 2 ? FormatWaitMax : timeout / 2;
@@ -140,15 +141,15 @@ internal sealed class BackupScheduler : IDisposable
             if (!_isClosed && IsBackupLeader(status) && _cancellingJobs.IsCompleted && (_writer is null || _writer.Term == status.Raft.Term))
             {
                 BackupWriter writer = _writer ??= _createWriter();
-                (BackupJob job, Task? previous) = (_finalRound = writer.NewJob(), _round?.Completion);
-                job.Start(() => RunLastAsync(writer, job, previous));
+                (BackupJob job, Task? previous) = (_finalRoundJob = writer.NewJob(), _roundJob?.Completion);
+                job.Start(() => RunFinalRoundAsync(writer, job, previous));
             }
             _isClosed = true;
         }
         try
         {
             TimeSpan remaining = TimeSpan.FromTicks(Math.Max(0, (timeout - _node.Time.GetElapsedTime(start)).Ticks));
-            await (_finalRound?.Completion ?? Task.CompletedTask).WaitAsync(remaining, _node.Time).InPlace();
+            await (_finalRoundJob?.Completion ?? Task.CompletedTask).WaitAsync(remaining, _node.Time).InPlace();
         }
         catch (TimeoutException)
         {
@@ -163,22 +164,22 @@ internal sealed class BackupScheduler : IDisposable
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
         // Without a quorum, a file can be saved but not recorded in the backup state. A restore still finds it.
-        long saved = Math.Max(Math.Max(1, _state.GoodRevision), _writer?.SavedRevision ?? 0);
-        if (_wasLastLeader && _machine.Signal.Revision is var revision && revision > saved)
-            BackupLog.LastUnsaved(_settings.Logger, status.NodeId, saved + 1, revision);
+        long savedRevision = Math.Max(Math.Max(1, _state.LastGoodRevision), _writer?.SavedRevision ?? 0);
+        if (_wasLastLeader && _machine.Signal.Revision is var revision && revision > savedRevision)
+            BackupLog.LastUnsaved(_settings.Logger, status.NodeId, savedRevision + 1, revision);
     }
 
     public void Dispose()
     {
         _timer.Dispose();
-        _encryption.Dispose();
+        _keyMonitor.Dispose();
         Task ended;
         lock (_lock)
         {
             _isClosed = true;
             ended = CancelJobs(_writer, null);
         }
-        _threads.Scheduler.Block(ended.WaitAsync(StopTimeout, _threads.Scheduler));
+        _threads.Scheduler.BlockUntilCompleted(ended.WaitAsync(StopTimeout, _threads.Scheduler));
         // The store closes next, so release the views even of jobs that are still running.
         foreach (BackupJob job in JobsOf(_writer))
             job.CloseView();
@@ -200,10 +201,10 @@ internal sealed class BackupScheduler : IDisposable
         lock (_lock)
         {
             long now = _settings.Timestamp;
-            if (_lastObserved.LastGood != state.LastGood)
-                _lastObserved = (state.LastGood, now);
+            if (_lastObserved.LastGood != state.LastGoodTime)
+                _lastObserved = (state.LastGoodTime, now);
             TimeSpan measured = _settings.ElapsedBetween(_lastObserved.SeenAt, now);
-            return _settings.Now - state.LastGood is { } timestampAge && timestampAge > measured ? timestampAge : measured;
+            return _settings.Now - state.LastGoodTime is { } timestampAge && timestampAge > measured ? timestampAge : measured;
         }
     }
 
@@ -245,11 +246,11 @@ internal sealed class BackupScheduler : IDisposable
                 _cancellingJobs = CancelJobs(writer, $"{_settings.Target} made no progress for {_settings.Timeout}.");
                 _writer = null;
             }
-            else if (_round is not { Completion.IsCompleted: false } && (_isRoundRequested || IsDue(writer)))
+            else if (_roundJob is not { Completion.IsCompleted: false } && (_isRoundRequested || IsDue(writer)))
             {
                 BackupJob job = writer.NewJob();
-                (_round, _isRoundRequested) = (job, false);
-                job.Start(() => RunAsync(writer, job, isLast: false));
+                (_roundJob, _isRoundRequested) = (job, false);
+                job.Start(() => RunAsync(writer, job, isFinalRound: false));
             }
         }
     }
@@ -261,14 +262,14 @@ internal sealed class BackupScheduler : IDisposable
     }
 
     private bool IsDue(BackupWriter writer) =>
-        _round is not { } last || last.Elapsed >= _settings.Interval
+        _roundJob is not { } last || last.Elapsed >= _settings.Interval
             || (writer.FullBackupJob is { Completion.IsCompleted: true } && _state.Failure is null);
 
     // A deletion that hangs is reported by the pruner, and does not fail the backup.
     private bool HasStalled(BackupWriter writer) => Array.Exists(
         JobsOf(writer), job => job != writer.Pruner.Job && job.Completion is { IsCompleted: false } && job.TimeSinceProgress > _settings.Timeout);
 
-    private BackupJob[] JobsOf(BackupWriter? writer) => [.. ((BackupJob?[])[_round, _finalRound]).OfType<BackupJob>(), .. writer?.Jobs ?? []];
+    private BackupJob[] JobsOf(BackupWriter? writer) => [.. ((BackupJob?[])[_roundJob, _finalRoundJob]).OfType<BackupJob>(), .. writer?.Jobs ?? []];
 
     // Cancels the writer's jobs, and completes when their threads have exited. Cancellation runs the target's callbacks, so it gets its own thread.
     private Task CancelJobs(BackupWriter? writer, string? failure)
@@ -278,7 +279,7 @@ internal sealed class BackupScheduler : IDisposable
         {
             Cancel(jobs);
             if (failure is not null)
-                await FailAsync(writer, failure).InPlace();
+                await RecordFailureAsync(writer, failure).InPlace();
             await WaitForAsync(jobs).InPlace();
             // A round may have started a job meanwhile.
             Cancel(writer.Jobs);
@@ -296,27 +297,27 @@ internal sealed class BackupScheduler : IDisposable
         }
     }
 
-    private async Task RunLastAsync(BackupWriter writer, BackupJob job, Task? previous)
+    private async Task RunFinalRoundAsync(BackupWriter writer, BackupJob job, Task? previous)
     {
         await _threads.Wait(previous ?? Task.CompletedTask);
-        await RunAsync(writer, job, isLast: true).InPlace();
+        await RunAsync(writer, job, isFinalRound: true).InPlace();
         // Changes can only be restored on top of a full backup, so wait for it. Try twice, because a compaction may leave a new gap while it runs.
         for (int tries = 0; tries < 2 && writer.FullBackupJob is { } full && !job.IsCancelled && !IsSaved(); tries++)
         {
             await WaitForAsync([full]).InPlace();
-            await RunAsync(writer, job, isLast: true).InPlace();
+            await RunAsync(writer, job, isFinalRound: true).InPlace();
         }
 
-        bool IsSaved() => _state is { Full: not null, Last: { } last } && last.Revision >= _machine.Store.CompactedRevision;
+        bool IsSaved() => _state is { LastFullBackup: not null, LastChangeFile: { } last } && last.Revision >= _machine.Store.CompactedRevision;
     }
 
-    private async Task RunAsync(BackupWriter writer, BackupJob job, bool isLast)
+    private async Task RunAsync(BackupWriter writer, BackupJob job, bool isFinalRound)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         bool isDamaged;
         try
         {
-            _state = await writer.RunRoundAsync(job, isLast).InPlace();
+            _state = await writer.RunRoundAsync(job, isFinalRound).InPlace();
             isDamaged = writer.HasFoundDamage;
         }
         catch (Exception e)
@@ -325,9 +326,9 @@ internal sealed class BackupScheduler : IDisposable
             // The target may be application code, so catch everything. Cluster failures are not recorded: requests report them, and the backup's age
             // grows.
             if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
-                await FailAsync(writer, e.Message).InPlace();
+                await RecordFailureAsync(writer, e.Message).InPlace();
         }
-        if (isDamaged && !isLast)
+        if (isDamaged && !isFinalRound)
             await StepDownAsync().InPlace();
     }
 
@@ -347,12 +348,12 @@ internal sealed class BackupScheduler : IDisposable
         }
     }
 
-    private async Task FailAsync(BackupWriter writer, string failure)
+    private async Task RecordFailureAsync(BackupWriter writer, string failure)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         try
         {
-            _state = await writer.FailAsync(failure).InPlace();
+            _state = await writer.RecordFailureAsync(failure).InPlace();
         }
         catch (RaftKvException)
         {

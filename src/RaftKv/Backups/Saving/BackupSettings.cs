@@ -5,11 +5,11 @@ using RaftKv.Housekeeping;
 namespace RaftKv.Backups;
 
 /// <summary>A copy of the backup options, taken when the store is opened.</summary>
-internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions options)
+internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOptions options)
 {
-    public IBackupTarget Target { get; } = BackupReader.TargetOf(options.Folder, options.Target);
+    public IBackupTarget Target { get; } = BackupReader.ResolveTarget(options.Folder, options.Target);
 
-    public BackupKeys Keys { get; } = store.ReadBackupKeys();
+    public BackupKeyRing Keys { get; } = storeOptions.ReadBackupKeys();
 
     public TimeSpan Interval { get; } = options.Interval;
 
@@ -19,15 +19,15 @@ internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions o
 
     public int Keep { get; } = options.Keep;
 
-    public string ClusterId { get; } = store.ClusterId;
+    public string ClusterId { get; } = storeOptions.ClusterId;
 
-    public ILogger Logger { get; } = StoreLog.Of(store);
+    public ILogger Logger { get; } = StoreLog.Of(storeOptions);
 
     /// <summary>The wall-clock time, truncated to milliseconds as in file names.</summary>
-    public DateTimeOffset Now => DateTimeOffset.FromUnixTimeMilliseconds(store.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
+    public DateTimeOffset Now => DateTimeOffset.FromUnixTimeMilliseconds(storeOptions.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
 
     /// <summary>A reading of the monotonic clock.</summary>
-    public long Timestamp => store.TimeProvider.GetTimestamp();
+    public long Timestamp => storeOptions.TimeProvider.GetTimestamp();
 
     /// <summary>
     /// Warns if the backup folder is inside the data directory. This is not an error: earlier releases accepted it, and such a backup still protects
@@ -35,12 +35,12 @@ internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions o
     /// </summary>
     public void WarnIfInsideDataDirectory()
     {
-        if (BucketUrl.PathOrNull(options.Folder) is { } folder && options.Target is null && !string.IsNullOrWhiteSpace(store.DataDirectory)
-            && PathText.IsInside(folder, store.DataDirectory))
+        if (BucketUrl.PathOrNull(options.Folder) is { } folder && options.Target is null && !string.IsNullOrWhiteSpace(storeOptions.DataDirectory)
+            && LocalPathValidator.IsInside(folder, storeOptions.DataDirectory))
         {
-            BackupLog.InsideDataDirectory(Logger, folder, store.DataDirectory);
+            BackupLog.InsideDataDirectory(Logger, folder, storeOptions.DataDirectory);
         }
     }
 
-    public TimeSpan ElapsedBetween(long start, long end) => end > start ? store.TimeProvider.GetElapsedTime(start, end) : TimeSpan.Zero;
+    public TimeSpan ElapsedBetween(long start, long end) => end > start ? storeOptions.TimeProvider.GetElapsedTime(start, end) : TimeSpan.Zero;
 }

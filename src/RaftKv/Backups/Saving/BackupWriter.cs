@@ -15,7 +15,7 @@ internal sealed class BackupWriter
 {
     // An audit lists the target. Audits are less frequent the more files the target has, and least frequent while the store is idle.
     private const int RoundsPerAuditMax = 60;
-    private const int FilesPerRound = 100;
+    private const int ListedFilesPerRound = 100;
 
     private const int ChecksPerBusyRound = 16;
     private const int ChecksPerIdleAudit = 4;
@@ -27,46 +27,47 @@ internal sealed class BackupWriter
 
     private static readonly TimeSpan IdleAuditPauseMax = TimeSpan.FromMinutes(10);
 
-    // The first round of a term adds one interval, up to this limit, to FullAge. Otherwise short-lived processes would never reach a full backup.
-    private static readonly TimeSpan FirstRoundMax = TimeSpan.FromSeconds(10);
+    // The first round of a term adds one interval, up to this limit, to FullBackupAge. Otherwise short-lived processes would never reach a full
+    // backup.
+    private static readonly TimeSpan FirstRoundAgeMax = TimeSpan.FromSeconds(10);
 
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
-    private readonly DedicatedThreads _threads;
-    private readonly BackupRecord _record;
-    private readonly BackupFileChecker _check;
-    private volatile FullBackup? _full;
+    private readonly BlockingJobRunner _threads;
+    private readonly BackupStateRepository _stateRepository;
+    private readonly BackupFileChecker _fileChecker;
+    private volatile FullBackup? _fullBackup;
 
     // A full backup that is verified but not yet recorded in the backup state.
-    private FullBackup? _verified;
+    private FullBackup? _verifiedFullBackup;
     private long? _recordedAt;
     private int _roundsSinceAudit = RoundsPerAuditMax;
     private int _roundsPerBusyAudit;
     private bool _hasSaved;
     private (long Since, TimeSpan Time) _cooldown;
-    private string? _fullFailure;
+    private string? _fullBackupFailure;
     private string? _unrecordedFailure;
 
     public BackupWriter(
-        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, DedicatedThreads threads)
+        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner threads)
     {
         (_node, _machine, _reader, _settings, _threads) = (node, machine, reader, settings, threads);
-        _record = new BackupRecord(node, reader, records, settings, threads);
-        _check = new BackupFileChecker(settings, NewJob, node.Time);
-        Pruner = new Pruner(settings, NewJob, node.Time, Self);
+        _stateRepository = new BackupStateRepository(node, reader, records, settings, threads);
+        _fileChecker = new BackupFileChecker(settings, NewJob, node.Time);
+        Pruner = new BackupPruner(settings, NewJob, node.Time, Self);
     }
 
-    public Term Term => _record.Term;
+    public Term Term => _stateRepository.Term;
 
     /// <summary>The full backup that is running, or that has ended since the last round.</summary>
-    public BackupJob? FullBackupJob => _full?.Job;
+    public BackupJob? FullBackupJob => _fullBackup?.Job;
 
     /// <summary>The jobs that run concurrently with the rounds.</summary>
-    public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[FullBackupJob, _check.Job, Pruner.Job]).OfType<BackupJob>();
+    public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[FullBackupJob, _fileChecker.Job, Pruner.Job]).OfType<BackupJob>();
 
-    public Pruner Pruner { get; }
+    public BackupPruner Pruner { get; }
 
     /// <summary>Whether the last full backup found this member's store damaged.</summary>
     public bool HasFoundDamage { get; private set; }
@@ -76,45 +77,47 @@ internal sealed class BackupWriter
 
     private NodeId Self => _node.Status.NodeId;
 
-    private bool Compresses => MachineFormat.CompressesCopies(_node.Status.ActiveFormat.Machine);
+    private bool IsCompressionEnabled => MachineFormat.CompressesSnapshots(_node.Status.ActiveFormat.Machine);
 
     public BackupJob NewJob() => new(_settings.Target, _settings.Keys, _reader, _threads);
 
     /// <summary>Saves what has changed, and begins a full backup if one is due.</summary>
     /// <param name="job">The job that runs the round.</param>
-    /// <param name="isLast">Whether the member is stopping. If so, the round does only what is needed to restore the newest state.</param>
+    /// <param name="isFinalRound">Whether the member is stopping. If so, the round does only what is needed to restore the newest state.</param>
     /// <returns>The recorded backup state after the round.</returns>
-    public async Task<BackupState> RunRoundAsync(BackupJob job, bool isLast)
+    public async Task<BackupState> RunRoundAsync(BackupJob job, bool isFinalRound)
     {
         DateTimeOffset startedAt = _settings.Now;
         // The last round skips the read barrier, because the other members may be stopping too. That is safe once this leader has committed in its
         // term: it then has every write that it acknowledged.
-        if (!isLast || _recordedAt is null)
+        if (!isFinalRound || _recordedAt is null)
             await _threads.Wait(_node.ReadBarrierAsync());
         try
         {
-            BackupState before = await _record.ReadOrStartHistoryAsync().InPlace();
+            BackupState before = await _stateRepository.ReadOrStartHistoryAsync().InPlace();
             long timestamp = _settings.Timestamp;
             BackupState state = CollectCheckResult(
-                CollectFullResult(AdvanceFullAge(await EncryptionCheck.AdoptAsync(before, _settings.Keys, job).InPlace(), timestamp)));
-            bool isBusy = _hasSaved || state.Last?.Revision != _reader.Use(static store => store.Revision);
-            TargetAudit? audit = null;
-            if (await IsAuditDueAsync(job, state, isBusy, isLast).InPlace())
+                CollectFullBackupResult(
+                    AdvanceFullBackupAge(await BackupKeyValidator.SwitchToCurrentKeyAsync(before, _settings.Keys, job).InPlace(), timestamp)));
+            bool isBusy = _hasSaved || state.LastChangeFile?.Revision != _reader.WithStore(static store => store.Revision);
+            BackupTargetAudit? audit = null;
+            if (await IsAuditDueAsync(job, state, isBusy, isFinalRound).InPlace())
                 (state, audit) = await AuditAsync(job, state).InPlace();
-            state = await SaveAsync(job, state, audit, startedAt, isLast).InPlace();
-            SavedRevision = state.GoodRevision;
-            if (isLast && (state.Last, state.Full) == (before.Last, before.Full))
+            state = await SaveAsync(job, state, audit, startedAt, isFinalRound).InPlace();
+            SavedRevision = state.LastGoodRevision;
+            if (isFinalRound && (state.LastChangeFile, state.LastFullBackup) == (before.LastChangeFile, before.LastFullBackup))
                 return before;
-            state = await _record.WriteAsync(state with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : startedAt }).InPlace();
-            (_recordedAt, _verified) = (timestamp, null);
-            if (state.KeyId != before.KeyId && (before.Last is not null || before.KeyId != 0))
-                BackupLog.Gap(_settings.Logger, Self, EncryptionCheck.DescribeChange(before.KeyId, state.KeyId));
-            if (_full is { Job.Completion: null } due)
+            state = await _stateRepository.WriteAsync(
+                state with { Failure = _fullBackupFailure, FailedAt = _fullBackupFailure is null ? null : startedAt }).InPlace();
+            (_recordedAt, _verifiedFullBackup) = (timestamp, null);
+            if (state.KeyId != before.KeyId && (before.LastChangeFile is not null || before.KeyId != 0))
+                BackupLog.Gap(_settings.Logger, Self, BackupKeyValidator.DescribeChange(before.KeyId, state.KeyId));
+            if (_fullBackup is { Job.Completion: null } due)
                 due.Start();
-            if (audit is not null && !isLast)
+            if (audit is not null && !isFinalRound)
                 Pruner.Start(audit.History, state);
-            if ((isBusy || audit is not null) && !isLast)
-                _check.Start(isBusy ? ChecksPerBusyRound : ChecksPerIdleAudit);
+            if ((isBusy || audit is not null) && !isFinalRound)
+                _fileChecker.Start(isBusy ? ChecksPerBusyRound : ChecksPerIdleAudit);
             return state;
         }
         catch
@@ -125,17 +128,17 @@ internal sealed class BackupWriter
         finally
         {
             // Discard a full backup that was not started. It is useless unless its first change file is recorded.
-            if (_full is { Job.Completion: null } unused)
+            if (_fullBackup is { Job.Completion: null } unused)
             {
                 unused.Job.CloseView();
-                _full = null;
+                _fullBackup = null;
             }
         }
     }
 
     /// <summary>Records a backup failure, so that all members report it.</summary>
     /// <exception cref="RaftKvException">The report cannot be committed.</exception>
-    public Task<BackupState> FailAsync(string failure)
+    public Task<BackupState> RecordFailureAsync(string failure)
     {
         BackupState state;
         try
@@ -147,7 +150,7 @@ internal sealed class BackupWriter
             _unrecordedFailure = LogNewFailure(failure, _unrecordedFailure);
             throw;
         }
-        return _record.WriteAsync(state with { Failure = LogNewFailure(failure, state.Failure), FailedAt = _settings.Now });
+        return _stateRepository.WriteAsync(state with { Failure = LogNewFailure(failure, state.Failure), FailedAt = _settings.Now });
     }
 
     private string LogNewFailure(string failure, string? previousFailure)
@@ -159,111 +162,118 @@ internal sealed class BackupWriter
     }
 
     // Each leader adds the time from its monotonic clock, because wall clocks can jump and differ between members.
-    private BackupState AdvanceFullAge(BackupState state, long timestamp)
+    private BackupState AdvanceFullBackupAge(BackupState state, long timestamp)
     {
-        TimeSpan firstRoundAge = _settings.Interval < FirstRoundMax ? _settings.Interval : FirstRoundMax;
-        return state with { FullAge = state.FullAge + (_recordedAt is { } since ? _settings.ElapsedBetween(since, timestamp) : firstRoundAge) };
+        TimeSpan firstRoundAge = _settings.Interval < FirstRoundAgeMax ? _settings.Interval : FirstRoundAgeMax;
+        return state with
+        {
+            FullBackupAge = state.FullBackupAge + (_recordedAt is { } since ? _settings.ElapsedBetween(since, timestamp) : firstRoundAge),
+        };
     }
 
-    private BackupState CollectFullResult(BackupState state)
+    private BackupState CollectFullBackupResult(BackupState state)
     {
-        if (_full is { Job.Completion.IsCompleted: true } ended)
+        if (_fullBackup is { Job.Completion.IsCompleted: true } ended)
         {
-            (_full, HasFoundDamage) = (null, ended.HasFoundDamage);
+            (_fullBackup, HasFoundDamage) = (null, ended.HasFoundDamage);
             _cooldown = (_node.Time.GetTimestamp(), CooldownFactor * ended.Job.Duration);
             if (ended.Job.Completion!.Exception?.GetBaseException() is { } failure)
             {
-                _fullFailure = LogNewFailure(failure.Message, _fullFailure);
+                _fullBackupFailure = LogNewFailure(failure.Message, _fullBackupFailure);
                 _cooldown.Time += _settings.Interval;
                 return state;
             }
             BackupLog.FullSaved(_settings.Logger, Self, ended.Name);
-            (_verified, _fullFailure, _roundsSinceAudit) = (ended, null, RoundsPerAuditMax);
+            (_verifiedFullBackup, _fullBackupFailure, _roundsSinceAudit) = (ended, null, RoundsPerAuditMax);
             Pruner.Request();
-            _check.Clear();
+            _fileChecker.Clear();
         }
-        if (_verified is not { Name: var name } || name.History != state.History)
+        if (_verifiedFullBackup is not { Name: var name } || name.History != state.HistoryId)
             return state;
-        if (_verified.ErasedRevision != state.ErasedRevision)
-            state = state with { ErasedRevision = _verified.ErasedRevision, UnerasedGeneration = state.Generation };
+        if (_verifiedFullBackup.ErasedRevision != state.ErasedRevision)
+            state = state with { ErasedRevision = _verifiedFullBackup.ErasedRevision, LastGenerationBeforeErasure = state.Generation };
         if (name.Generation != 0)
-            state = state with { Generation = name.Generation, FullAge = _verified.Job.Elapsed };
-        return state with { Full = name, HasMixedKeys = false };
+            state = state with { Generation = name.Generation, FullBackupAge = _verifiedFullBackup.Job.Elapsed };
+        return state with { LastFullBackup = name, HasMixedKeys = false };
     }
 
     private BackupState CollectCheckResult(BackupState state)
     {
         // A file from before the newest full backup no longer matters.
-        if (_check.TakeResult() is not var (file, defect) || state.Full is not { } full || file.Revision < full.Revision)
+        if (_fileChecker.TakeResult() is not var (file, defect) || state.LastFullBackup is not { } full || file.Revision < full.Revision)
             return state;
-        _check.Clear();
+        _fileChecker.Clear();
         BackupLog.Gap(_settings.Logger, Self, $"{file} in {_settings.Target} cannot be restored: {defect}");
-        return state with { Last = null, Full = null };
+        return state with { LastChangeFile = null, LastFullBackup = null };
     }
 
-    private async Task<bool> IsAuditDueAsync(BackupJob job, BackupState state, bool isBusy, bool isLast)
+    private async Task<bool> IsAuditDueAsync(BackupJob job, BackupState state, bool isBusy, bool isFinalRound)
     {
         // There is nothing to audit until the first full backup is complete.
-        if (_full is not null && state.Full is null)
+        if (_fullBackup is not null && state.LastFullBackup is null)
             return false;
         double rounds = isBusy ? _roundsPerBusyAudit : Math.Min(RoundsPerAuditMax, IdleAuditPauseMax / _settings.Interval);
-        if (isLast || ++_roundsSinceAudit >= rounds || _check.HasSuspect || Pruner.IsRequested
-            || state is not { Last: { } last, Full: { } full })
+        if (isFinalRound || ++_roundsSinceAudit >= rounds || _fileChecker.HasFileToRetry || Pruner.IsRequested
+            || state is not { LastChangeFile: { } last, LastFullBackup: { } full })
             return true;
         // While the store is idle, check for the files only in a folder. Requests to a bucket cost money.
         return (isBusy || _settings.Target is FolderTarget) && !(await job.CanOpenAsync(last).InPlace() && await job.CanOpenAsync(full).InPlace());
     }
 
-    private async Task<(BackupState State, TargetAudit Audit)> AuditAsync(BackupJob job, BackupState state)
+    private async Task<(BackupState State, BackupTargetAudit Audit)> AuditAsync(BackupJob job, BackupState state)
     {
         IReadOnlyList<string> names = await job.List();
-        (_roundsSinceAudit, _roundsPerBusyAudit) = (0, Math.Min(RoundsPerAuditMax, names.Count / FilesPerRound));
-        TargetAudit audit = new(job, _reader, names, state);
+        (_roundsSinceAudit, _roundsPerBusyAudit) = (0, Math.Min(RoundsPerAuditMax, names.Count / ListedFilesPerRound));
+        BackupTargetAudit audit = new(job, _reader, names, state);
         if (await audit.HasDivergedAsync().InPlace())
         {
             BackupLog.Diverged(_settings.Logger, Self, _settings.Target.ToString(), audit.History.Head);
-            _check.Clear();
-            state = await _record.ForkAsync(state, audit.KnownRevision).InPlace();
-            audit = new TargetAudit(job, _reader, names, state);
+            _fileChecker.Clear();
+            state = await _stateRepository.ForkHistoryAsync(state, audit.LastSavedRevision).InPlace();
+            audit = new BackupTargetAudit(job, _reader, names, state);
         }
-        foreach (string name in audit.AbandonedPartialFiles(_full?.Name))
+        foreach (string name in audit.AbandonedPartialFiles(_fullBackup?.Name))
             Pruner.RecordFailure(await job.TryDeleteAsync(name).InPlace());
-        foreach (HistoryReplacement marker in audit.MissingMarkers)
+        foreach (HistoryReplacementMarker marker in audit.MissingMarkers)
             await job.SaveAsync(marker.ToString(), []).InPlace();
-        state = state with { Origin = 0, SharedRevision = 0 };
+        state = state with { OriginHistoryId = 0, SharedRevision = 0 };
         if (!audit.IsChainComplete)
         {
-            if (state.Full is not null)
-                BackupLog.Gap(_settings.Logger, Self, $"{_settings.Target} lacks files that lead to {state.Last}; is it shared by all members?");
-            return (state with { Last = null, Full = null }, audit);
+            if (state.LastFullBackup is not null)
+            {
+                BackupLog.Gap(
+                    _settings.Logger, Self, $"{_settings.Target} lacks files that lead to {state.LastChangeFile}; is it shared by all members?");
+            }
+            return (state with { LastChangeFile = null, LastFullBackup = null }, audit);
         }
-        _check.Enqueue(state.Full!, audit.History.Between(state.Full!, state.Last!));
+        _fileChecker.Enqueue(state.LastFullBackup!, audit.History.ChangeFilesBetween(state.LastFullBackup!, state.LastChangeFile!));
         return (state.Generation != 0 ? state : InferSchedule(state, audit.History), audit);
     }
 
     // Leaders of earlier builds do not record the full backup schedule, so derive it from the file names.
     private BackupState InferSchedule(BackupState state, BackupHistory history) => state with
     {
-        Generation = history.Fulls.LastOrDefault(static full => full.Generation > 0)?.Generation ?? 1,
-        FullAge = TimeSpan.FromTicks(Math.Clamp((_settings.Now - state.Full!.Time).Ticks, 0, _settings.FullInterval.Ticks)),
+        Generation = history.FullBackups.LastOrDefault(static full => full.Generation > 0)?.Generation ?? 1,
+        FullBackupAge = TimeSpan.FromTicks(Math.Clamp((_settings.Now - state.LastFullBackup!.Time).Ticks, 0, _settings.FullInterval.Ticks)),
     };
 
-    private async Task<BackupState> SaveAsync(BackupJob job, BackupState state, TargetAudit? audit, DateTimeOffset startedAt, bool isLast)
+    private async Task<BackupState> SaveAsync(BackupJob job, BackupState state, BackupTargetAudit? audit, DateTimeOffset startedAt, bool isFinalRound)
     {
-        ChangeSource source = new(job);
-        BackupName? last = state.Last is { } recorded && recorded.Revision >= source.CompactedRevision ? recorded : null;
-        bool isChanged = last?.Revision != source.Revision || state.Digests != source.Digests || audit is { IsSuperseded: true };
-        bool isFullDue = state.Generation == 0 || state.FullAge >= _settings.FullInterval;
-        bool mayBegin = _full is null && (isLast || _node.Time.GetElapsedTime(_cooldown.Since) >= _cooldown.Time);
+        ChangeFileEncoder source = new(job);
+        BackupFileName? last = state.LastChangeFile is { } recorded && recorded.Revision >= source.CompactedRevision ? recorded : null;
+        bool isChanged = last?.Revision != source.Revision || state.TableDigests != source.TableDigests || audit is { IsSuperseded: true };
+        bool isFullDue = state.Generation == 0 || state.FullBackupAge >= _settings.FullInterval;
+        bool mayBegin = _fullBackup is null && (isFinalRound || _node.Time.GetElapsedTime(_cooldown.Since) >= _cooldown.Time);
         bool followsErasure = _machine.Store.ErasedRevision > state.ErasedRevision;
         FullBackup? full = null;
-        if (mayBegin && (last is null || state.Full is null || (!isLast && ((isChanged && isFullDue) || state.HasMixedKeys || followsErasure))))
+        if (mayBegin && (last is null || state.LastFullBackup is null
+            || (!isFinalRound && ((isChanged && isFullDue) || state.HasMixedKeys || followsErasure))))
         {
-            if (last is null && state.Last is { } lastSaved)
+            if (last is null && state.LastChangeFile is { } lastSaved)
                 BackupLog.Gap(_settings.Logger, Self, $"revisions {lastSaved.Revision + 1} to {source.CompactedRevision} were compacted unsaved");
             job.CloseView();
-            _full = full = BeginFull(state, isFullDue ? BackupName.NextGeneration(state.Generation) : 0);
-            source = new ChangeSource(job);
+            _fullBackup = full = BeginFullBackup(state, isFullDue ? BackupFileName.NextGeneration(state.Generation) : 0);
+            source = new ChangeFileEncoder(job);
         }
         long from = last?.Revision ?? full?.Name.Revision ?? 0;
         _hasSaved = from != 0 && (isChanged || full is not null);
@@ -274,13 +284,20 @@ internal sealed class BackupWriter
         if (_hasSaved)
         {
             // A deposed leader must not save: it may have applied writes that its successor has not saved yet.
-            _record.RequireLeadership();
-            BackupName name = new(state.History, NextTimestamp(state.Last), from, source.Revision, full?.Name.Id ?? NewFileId(), last?.Id ?? 0);
-            long afterIndex = last is null ? full!.Index : state.Index;
+            _stateRepository.RequireLeadership();
+            BackupFileName name = new(
+                state.HistoryId, NextTimestamp(state.LastChangeFile), from, source.Revision, full?.Name.Id ?? NewFileId(), last?.Id ?? 0);
+            long afterIndex = last is null ? full!.LastLogIndex : state.LastLogIndex;
             IEnumerable<ReadOnlyMemory<byte>> content =
-                source.Read(from, full is null ? state.Digests : null, _machine.Settings.Journal!, afterIndex);
-            await job.SaveAsync(name, Compresses ? ChangeCompression.Compress(content) : content).InPlace();
-            state = state with { Last = name, Full = last is null ? null : state.Full, Digests = source.Digests, Index = source.Index };
+                source.Read(from, full is null ? state.TableDigests : null, _machine.Settings.Journal!, afterIndex);
+            await job.SaveAsync(name, IsCompressionEnabled ? ChangeFileCompressor.Compress(content) : content).InPlace();
+            state = state with
+            {
+                LastChangeFile = name,
+                LastFullBackup = last is null ? null : state.LastFullBackup,
+                TableDigests = source.TableDigests,
+                LastLogIndex = source.AppliedIndex,
+            };
             // A restore would still prefer a side branch to the new file. Audit again, so that the next round writes a file that wins.
             if (audit is { IsSuperseded: true } && audit.History.With(name).Head != name)
             {
@@ -288,24 +305,25 @@ internal sealed class BackupWriter
                 return state;
             }
         }
-        return state.Full is null ? state : state with { LastGood = startedAt, GoodRevision = source.Revision };
+        return state.LastFullBackup is null ? state : state with { LastGoodTime = startedAt, LastGoodRevision = source.Revision };
     }
 
-    private FullBackup BeginFull(BackupState state, long generation)
+    private FullBackup BeginFullBackup(BackupState state, long generation)
     {
-        _reader.Use(_ =>
+        _reader.WithStore(_ =>
         {
             _machine.Checkpoint();
             return true;
         });
-        long id = BackupName.FullId(generation, _node.DrawNumber());
-        return new FullBackup(NewJob(), Compresses, revision => new BackupName(state.History, NextTimestamp(state.Last), 0, revision, id, 0));
+        long id = BackupFileName.CreateFullBackupId(generation, _node.DrawNumber());
+        return new FullBackup(
+            NewJob(), IsCompressionEnabled, revision => new BackupFileName(state.HistoryId, NextTimestamp(state.LastChangeFile), 0, revision, id, 0));
     }
 
     // Keeps timestamps increasing despite small clock skew between leaders. After a large skew, uses the current time, so that the error does not
     // persist.
-    private DateTimeOffset NextTimestamp(BackupName? last) =>
-        _settings.Now is var now && now <= last?.Time && last.Time - now < BackupName.SkewMax ? last.Time.AddMilliseconds(1) : now;
+    private DateTimeOffset NextTimestamp(BackupFileName? last) =>
+        _settings.Now is var now && now <= last?.Time && last.Time - now < BackupFileName.ClockSkewMax ? last.Time.AddMilliseconds(1) : now;
 
-    private long NewFileId() => (_node.DrawNumber() & BackupName.IdMask) | 1;
+    private long NewFileId() => (_node.DrawNumber() & BackupFileName.IdMask) | 1;
 }

@@ -6,21 +6,21 @@ namespace RaftKv.Backups;
 /// <summary>Copies the store's last checkpoint to the target, while changes continue to be saved.</summary>
 internal sealed class FullBackup
 {
-    private readonly StoreExport _export;
+    private readonly StoreExporter _export;
 
     /// <summary>Pins the checkpoint until the job is released.</summary>
-    public FullBackup(BackupJob job, bool isDump, Func<long, BackupName> name)
+    public FullBackup(BackupJob job, bool isDump, Func<long, BackupFileName> createName)
     {
-        (Job, _export) = (job, job.OpenView(store => new StoreExport(store.BeginBackup(), isDump)));
-        Name = name(_export.Backup.Revision);
+        (Job, _export) = (job, job.OpenView(store => new StoreExporter(store.BeginBackup(), isDump)));
+        Name = createName(_export.Backup.Revision);
     }
 
     public BackupJob Job { get; }
 
-    public BackupName Name { get; }
+    public BackupFileName Name { get; }
 
     /// <summary>The index of the last log entry that the backup includes.</summary>
-    public long Index => _export.Backup.Position.Index;
+    public long LastLogIndex => _export.Backup.Position.Index;
 
     /// <inheritdoc cref="BackupState.ErasedRevision"/>
     public long ErasedRevision => _export.Backup.ErasedRevision;
@@ -30,7 +30,7 @@ internal sealed class FullBackup
 
     // Check the copied pages now, because a restore might find the damage only after the good backups were deleted. The check follows the copy, so
     // that it also finds damage that occurred during the copy.
-    public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), FindDefect), _export.Backup.Length);
+    public void Start() => Job.Start(() => Job.SaveAsync(Name, ReadPieces(), FindDefect), _export.Backup.Length);
 
     private string? FindDefect()
     {
@@ -39,9 +39,9 @@ internal sealed class FullBackup
         return HasFoundDamage ? $"this member's store is damaged: {defects[0]}" : null;
     }
 
-    private IEnumerable<ReadOnlyMemory<byte>> Pieces()
+    private IEnumerable<ReadOnlyMemory<byte>> ReadPieces()
     {
-        byte[] buffer = new byte[BackupFrames.PayloadBytesMax];
+        byte[] buffer = new byte[BackupFrameCodec.PayloadBytesMax];
         for (long offset = 0; Job.Read(() => Read(offset, buffer)) is > 0 and var count; offset += count)
             yield return buffer.AsMemory(0, count);
     }

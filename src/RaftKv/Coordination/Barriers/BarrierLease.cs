@@ -4,13 +4,13 @@ namespace RaftKv.Coordination;
 
 /// <summary>The lease of one participant of a barrier, or of several participants of a burst.</summary>
 /// <remarks>
-/// Every release recognizes a participant's key by the lease ID at its end (<see cref="ContenderKey"/>). The keys of one lease therefore differ only
-/// in their number of leading zeros. No key is used twice, so a delayed write cannot affect another participant.
+/// Every release recognizes a participant's key by the lease ID at its end (<see cref="LockKeyMatcher"/>). The keys of one lease therefore differ
+/// only in their number of leading zeros. No key is used twice, so a delayed write cannot affect another participant.
 /// </remarks>
 internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int keysMax)
 {
     private readonly Lock _lock = new();
-    private Task<HeldLease>? _granted;
+    private Task<HeldLease>? _grantTask;
     private int _keyCount;
     private int _userCount;
     private bool _isEnded;
@@ -48,7 +48,7 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
     public Task<HeldLease> GetAsync(CancellationToken cancellationToken)
     {
         lock (_lock)
-            return _granted ??= leases.TakeAsync(timeToLive, forceNew: true, cancellationToken).AsTask();
+            return _grantTask ??= leases.TakeAsync(timeToLive, forceNew: true, cancellationToken).AsTask();
     }
 
     /// <summary>Deletes the keys of all users. Those that are still waiting arrive again. A second call does nothing.</summary>
@@ -60,7 +60,7 @@ internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int ke
                 return;
             _isEnded = true;
         }
-        if (_granted is { IsCompletedSuccessfully: true })
-            await leases.DiscardAsync(await _granted.InPlace()).InPlace();
+        if (_grantTask is { IsCompletedSuccessfully: true })
+            await leases.DiscardAsync(await _grantTask.InPlace()).InPlace();
     }
 }

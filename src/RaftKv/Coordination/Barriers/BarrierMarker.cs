@@ -17,7 +17,7 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
     public long PassedRevision => Math.Max(Parse(primary), Parse(fallback));
 
     /// <summary>The keys in which the marker's next change may appear.</summary>
-    public KeyRange[] Keys => primary is null ? [KeyRange.Single(name)] : [KeyRange.Single(name), FallbackKey(name)];
+    public KeyRange[] WatchedKeys => primary is null ? [KeyRange.Single(name)] : [KeyRange.Single(name), FallbackKey(name)];
 
     public static KeyRange FallbackKey(string name) => KeyRange.Single($"{name}/.raftkv-barrier");
 
@@ -46,8 +46,9 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
         long revision = Parse(primary);
         try
         {
-            RangeOptions arrival = new() { Revision = revision, CreateRevisionMin = revision };
-            return revision > 0 && (await store.RangeAsync(waitQueue.Keys, arrival, cancellationToken).InPlace()).Items.Any(waitQueue.IsContender);
+            RangeOptions arrivalOptions = new() { Revision = revision, CreateRevisionMin = revision };
+            return revision > 0
+                && (await store.RangeAsync(waitQueue.Keys, arrivalOptions, cancellationToken).InPlace()).Items.Any(waitQueue.IsContender);
         }
         catch (CompactedException)
         {

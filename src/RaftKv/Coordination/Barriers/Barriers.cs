@@ -7,11 +7,12 @@ public sealed class Barriers
     private readonly TimeProvider _time;
     private readonly Func<string, WaitQueue> _getWaitQueue;
     private readonly LeasePool _leases;
-    private readonly WaiterAdmission _admission;
+    private readonly WaiterConcurrencyLimiter _admission;
     private readonly Lock _lock = new();
-    private readonly Dictionary<(string Name, int Participants), LocalBarrier> _local = [];
+    private readonly Dictionary<(string Name, int Participants), LocalBarrier> _localBarriers = [];
 
-    internal Barriers(IKeyValueStore store, TimeProvider time, LeasePool leases, WaiterAdmission admission, Func<string, WaitQueue> getWaitQueue) =>
+    internal Barriers(
+        IKeyValueStore store, TimeProvider time, LeasePool leases, WaiterConcurrencyLimiter admission, Func<string, WaitQueue> getWaitQueue) =>
         (_store, _time, _leases, _admission, _getWaitQueue) = (store, time, leases, admission, getWaitQueue);
 
     /// <summary>Arrives at a barrier and waits for the other participants. The barrier can be reused afterward.</summary>
@@ -27,19 +28,19 @@ public sealed class Barriers
         string name, int participants, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        HoldRules.CheckCount(participants, nameof(participants));
+        CoordinationRules.CheckCount(participants, nameof(participants));
         WaitOptions settings = options ?? WaitOptions.Default;
-        HoldRules.Check(settings);
+        CoordinationRules.ValidateOptions(settings);
         WaitDeadline deadline = new(_time, settings.WaitTimeout);
         LocalBarrier? barrier;
         lock (_lock)
         {
-            if (!_local.TryGetValue((name, participants), out barrier))
+            if (!_localBarriers.TryGetValue((name, participants), out barrier))
             {
-                _local.Add(
+                _localBarriers.Add(
                     (name, participants), barrier = new LocalBarrier(_store, _time, _leases, _admission, _getWaitQueue(name), name, participants));
             }
-            barrier.Callers++;
+            barrier.CallerCount++;
         }
         try
         {
@@ -50,7 +51,7 @@ public sealed class Barriers
         {
             bool isLast;
             lock (_lock)
-                isLast = --barrier.Callers == 0 && _local.Remove((name, participants));
+                isLast = --barrier.CallerCount == 0 && _localBarriers.Remove((name, participants));
             if (isLast)
                 barrier.Close();
         }

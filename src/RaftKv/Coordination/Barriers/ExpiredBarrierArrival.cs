@@ -32,13 +32,13 @@ internal sealed class ExpiredBarrierArrival(IKeyValueStore store, string name, s
     {
         for (long? end = null, readRevision = 0; ;)
         {
-            ReadOptions past = new() { Revision = readRevision.Value };
-            KeyValue? primary = await store.GetAsync(name, past, cancellationToken).InPlace();
-            KeyValue? fallback = await store.GetAsync(BarrierMarker.FallbackKey(name).Start, past, cancellationToken).InPlace();
-            long passed = new BarrierMarker(name, primary, fallback).PassedRevision;
-            if (passed < revision)
+            ReadOptions readOptions = new() { Revision = readRevision.Value };
+            KeyValue? primary = await store.GetAsync(name, readOptions, cancellationToken).InPlace();
+            KeyValue? fallback = await store.GetAsync(BarrierMarker.FallbackKey(name).Start, readOptions, cancellationToken).InPlace();
+            long passedRevision = new BarrierMarker(name, primary, fallback).PassedRevision;
+            if (passedRevision < revision)
                 return end;
-            (end, readRevision) = (passed, Math.Max(primary?.ModRevision ?? 0, fallback?.ModRevision ?? 0) - 1);
+            (end, readRevision) = (passedRevision, Math.Max(primary?.ModRevision ?? 0, fallback?.ModRevision ?? 0) - 1);
         }
     }
 }

@@ -20,7 +20,7 @@ internal sealed class LocalBarrier
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
     private readonly LeasePool _leases;
-    private readonly WaiterAdmission _admission;
+    private readonly WaiterConcurrencyLimiter _admission;
     private readonly string _name;
     private readonly BarrierMonitor _monitor;
     private readonly WaitDeadline _noDeadline;
@@ -29,7 +29,8 @@ internal sealed class LocalBarrier
     private readonly Dictionary<TimeSpan, BarrierLease> _newestLeases = [];
 
     public LocalBarrier(
-        IKeyValueStore store, TimeProvider time, LeasePool leases, WaiterAdmission admission, WaitQueue waitQueue, string name, int participants)
+        IKeyValueStore store, TimeProvider time, LeasePool leases, WaiterConcurrencyLimiter admission, WaitQueue waitQueue, string name,
+        int participants)
     {
         (_store, _time, _leases, _admission, _name) = (store, time, leases, admission, name);
         _monitor = new BarrierMonitor(store, name, waitQueue, participants, _closed.Token);
@@ -37,7 +38,7 @@ internal sealed class LocalBarrier
     }
 
     /// <summary>The number of calls in progress. <see cref="Barriers"/> changes it under its lock.</summary>
-    public int Callers { get; set; }
+    public int CallerCount { get; set; }
 
     public void Close() => InlineCompletion.Complete(_store, _closed.Cancel);
 
@@ -49,7 +50,7 @@ internal sealed class LocalBarrier
         Arrival? arrival = await ArriveAsync(timeToLive, cancellationToken).InPlace();
         if (arrival is null)
             return false;
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, arrival.Held.Ended);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, arrival.HeldLease.EndedToken);
         try
         {
             await WaitAsync(arrival.Revision, deadline, linked.Token).InPlace();
@@ -68,19 +69,19 @@ internal sealed class LocalBarrier
 
     private async ValueTask<Arrival?> ArriveAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
-        using WaiterAdmission.Ticket ticket = _admission.Enqueue(_name + "/", isExclusive: false);
+        using WaiterConcurrencyLimiter.Ticket ticket = _admission.Enqueue(_name + "/", isExclusive: false);
         await ticket.WaitAsync(_noDeadline, cancellationToken).InPlace();
-        (BarrierLease lease, int index) = Join(timeToLive);
+        (BarrierLease lease, int index) = JoinLease(timeToLive);
         // Do not cancel a write with a shared lease. Undoing it would require revoking the lease, which would remove the other participants too.
-        CancellationToken cancel = lease.IsShared ? CancellationToken.None : cancellationToken;
+        CancellationToken token = lease.IsShared ? CancellationToken.None : cancellationToken;
         Arrival? arrival = null;
         try
         {
-            HeldLease held = await lease.GetAsync(cancel).InPlace();
+            HeldLease held = await lease.GetAsync(token).InPlace();
             string key = BarrierLease.KeyOf(_name, held, index);
             Transaction put = Transaction.Always(Operation.Put(key, "", new PutOptions { Lease = held.Id }));
-            long? revision = (await _store.TryCommitAsync(put, cancel).InPlace())?.Revision
-                ?? (await _store.GetAsync(key, cancellationToken: cancel).InPlace())?.CreateRevision;
+            long? revision = (await _store.TryCommitAsync(put, token).InPlace())?.Revision
+                ?? (await _store.GetAsync(key, cancellationToken: token).InPlace())?.CreateRevision;
             if (revision is not null)
                 arrival = new Arrival(lease, held, key, revision.Value);
         }
@@ -101,14 +102,14 @@ internal sealed class LocalBarrier
         return arrival;
     }
 
-    private (BarrierLease Lease, int Index) Join(TimeSpan timeToLive)
+    private (BarrierLease Lease, int Index) JoinLease(TimeSpan timeToLive)
     {
         lock (_lock)
         {
             if (_newestLeases.GetValueOrDefault(timeToLive) is { } newest && newest.TryJoin() is { } index)
                 return (newest, index);
             BarrierLease lease = _newestLeases[timeToLive] = new BarrierLease(
-                _leases, timeToLive, Callers > WaiterAdmission.AdmittedMax ? KeysPerLease : 1);
+                _leases, timeToLive, CallerCount > WaiterConcurrencyLimiter.AdmittedMax ? KeysPerLease : 1);
             return (lease, lease.TryJoin()!.Value);
         }
     }
@@ -117,17 +118,20 @@ internal sealed class LocalBarrier
     {
         for (bool hasTimedOut = false, mayDefer = true; ;)
         {
-            BarrierMonitor.State state = await _monitor.CheckAsync(mayDefer ? revision : long.MaxValue).WaitAsync(cancellationToken).InPlace();
+            BarrierMonitor.CheckResult state = await _monitor.CheckAsync(mayDefer ? revision : long.MaxValue).WaitAsync(cancellationToken).InPlace();
             if (revision <= state.PassedRevision)
                 return;
-            if (state.Changed is not { } changed)
+            if (state.MarkerChanged is not { } changed)
                 continue;
             if (hasTimedOut)
-                throw HoldRules.TimeoutError($"Too few participants reached the barrier '{_name}'", deadline.Timeout, isBlockedLocally: false);
+            {
+                throw CoordinationRules.TimeoutError(
+                    $"Too few participants reached the barrier '{_name}'", deadline.Timeout, isBlockedLocally: false);
+            }
             // After the timeout the marker is read once more, because others may have opened the barrier and left since the last read.
             hasTimedOut = deadline.IsExpired;
-            WaitDeadline next = state.IsDeferred && deadline.Remaining > DeferralMax ? new WaitDeadline(_time, DeferralMax) : deadline;
-            await next.WaitAsync(cancel => new ValueTask(changed.Value.WaitAsync(cancel)), cancellationToken).InPlace();
+            WaitDeadline nextDeadline = state.IsDeferred && deadline.Remaining > DeferralMax ? new WaitDeadline(_time, DeferralMax) : deadline;
+            await nextDeadline.WaitAsync(token => new ValueTask(changed.Value.WaitAsync(token)), cancellationToken).InPlace();
             mayDefer = !hasTimedOut && changed is { IsValueCreated: true, Value.IsCompleted: true };
         }
     }
@@ -135,11 +139,11 @@ internal sealed class LocalBarrier
     // Departures use a separate admission queue, so that a participant that gives up is removed promptly even during a burst of arrivals.
     private async ValueTask LeaveAsync(Arrival arrival)
     {
-        using WaiterAdmission.Ticket ticket = _admission.Enqueue(_name + "//", isExclusive: false);
+        using WaiterConcurrencyLimiter.Ticket ticket = _admission.Enqueue(_name + "//", isExclusive: false);
         try
         {
             await ticket.WaitAsync(_noDeadline, CancellationToken.None).InPlace();
-            if (!arrival.Held.Ended.IsCancellationRequested && !arrival.Lease.Leave())
+            if (!arrival.HeldLease.EndedToken.IsCancellationRequested && !arrival.Lease.Leave())
             {
                 Transaction leave = Transaction.When(Compare.ModRevision(arrival.Key).Equal(arrival.Revision)).Then(Operation.Delete(arrival.Key));
                 await _store.TryCommitAsync(leave).InPlace();
@@ -155,5 +159,5 @@ internal sealed class LocalBarrier
         await arrival.Lease.RevokeAsync().InPlace();
     }
 
-    private sealed record Arrival(BarrierLease Lease, HeldLease Held, string Key, long Revision);
+    private sealed record Arrival(BarrierLease Lease, HeldLease HeldLease, string Key, long Revision);
 }

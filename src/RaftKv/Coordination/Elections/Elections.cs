@@ -9,12 +9,12 @@ public sealed class Elections
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
     private readonly WaitDeadline _noDeadline;
-    private readonly RestoredLeases _restored;
+    private readonly RestoredLeaseVerifier _restoredLeases;
     private readonly Func<string, WaitQueue> _getWaitQueue;
 
-    internal Elections(IKeyValueStore store, TimeProvider time, RestoredLeases restored, Func<string, WaitQueue> waitQueue)
+    internal Elections(IKeyValueStore store, TimeProvider time, RestoredLeaseVerifier restoredLeases, Func<string, WaitQueue> waitQueue)
     {
-        (_store, _time, _restored, _getWaitQueue) = (store, time, restored, waitQueue);
+        (_store, _time, _restoredLeases, _getWaitQueue) = (store, time, restoredLeases, waitQueue);
         _noDeadline = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
     }
 
@@ -38,7 +38,7 @@ public sealed class Elections
     {
         ArgumentNullException.ThrowIfNull(options);
         WaitQueue waitQueue = GetWaitQueue(name);
-        HoldRules.Check(options);
+        CoordinationRules.ValidateOptions(options);
         return RunElectionLoopAsync(waitQueue, value.ToArray(), options.TimeToLive, stopping);
     }
 
@@ -66,7 +66,7 @@ public sealed class Elections
         long lastRevision = 0;
         while (true)
         {
-            (KeyValue? first, long revision) = await HoldRules.RetryAsync(
+            (KeyValue? first, long revision) = await CoordinationRules.RetryAsync(
                 () => ReadLeaderAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
             if (first is not null && first.ModRevision != lastRevision)
             {
@@ -75,7 +75,7 @@ public sealed class Elections
             }
             // While there is a leader, changes of the other candidates' keys do not matter.
             KeyRange keys = first is null ? waitQueue.Keys : KeyRange.Single(first.Key);
-            await ChangeWait.NextAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            await KeyChangeWaiter.WaitForChangeAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -84,7 +84,7 @@ public sealed class Elections
         while (true)
         {
             (KeyValue? first, long revision) = await waitQueue.FirstAsync(cancellationToken).InPlace();
-            if (first is null || await _restored.ConfirmAsync([first], revision, cancellationToken).InPlace())
+            if (first is null || await _restoredLeases.ConfirmAsync([first], revision, cancellationToken).InPlace())
                 return (first, revision);
         }
     }
@@ -116,8 +116,8 @@ public sealed class Elections
     {
         try
         {
-            return (await HoldRules.RetryAsync(
-                () => waitQueue.WaitAsync(WaitRule.Exclusive, value, timeToLive, _noDeadline, stopping), _time, stopping).InPlace()).WaitEntry;
+            return (await CoordinationRules.RetryAsync(
+                () => waitQueue.WaitAsync(AcquisitionRule.Exclusive, value, timeToLive, _noDeadline, stopping), _time, stopping).InPlace()).WaitEntry;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {

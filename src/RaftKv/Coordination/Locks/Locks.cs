@@ -24,10 +24,10 @@ public sealed class Locks
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
-        LockOptions settings = Check(name, options);
+        LockOptions settings = ValidateOptions(name, options);
         (WaitEntry? entry, bool isBlockedLocally) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
         return entry is null
-            ? throw HoldRules.TimeoutError($"The lock '{name}' could not be acquired", settings.WaitTimeout, isBlockedLocally)
+            ? throw CoordinationRules.TimeoutError($"The lock '{name}' could not be acquired", settings.WaitTimeout, isBlockedLocally)
             : new LockHandle(entry, name, settings.Shared);
     }
 
@@ -39,7 +39,7 @@ public sealed class Locks
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle?> AcquireOrDefaultAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
-        LockOptions settings = Check(name, options);
+        LockOptions settings = ValidateOptions(name, options);
         if (settings.WaitTimeout == TimeSpan.Zero)
             return await TryAcquireAsync(name, settings, cancellationToken).InPlace();
         (WaitEntry? entry, _) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
@@ -54,8 +54,8 @@ public sealed class Locks
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle?> TryAcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
-        LockOptions settings = Check(name, options);
-        if (!await _getWaitQueue(name).IsFreeAsync(Rule(settings), cancellationToken).InPlace())
+        LockOptions settings = ValidateOptions(name, options);
+        if (!await _getWaitQueue(name).IsFreeAsync(AcquisitionRuleFor(settings), cancellationToken).InPlace())
             return null;
         (WaitEntry? entry, _) = await WaitAsync(name, settings, TimeSpan.Zero, cancellationToken).InPlace();
         return entry is null ? null : new LockHandle(entry, name, settings.Shared);
@@ -63,15 +63,16 @@ public sealed class Locks
 
     private ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
         string name, LockOptions settings, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _getWaitQueue(name).WaitAsync(Rule(settings), Rule(settings).Value, settings.TimeToLive, new WaitDeadline(_time, timeout), cancellationToken);
+        _getWaitQueue(name).WaitAsync(AcquisitionRuleFor(settings), AcquisitionRuleFor(settings)
+            .Value, settings.TimeToLive, new WaitDeadline(_time, timeout), cancellationToken);
 
-    private static WaitRule Rule(LockOptions options) => options.Shared ? WaitRule.Shared : WaitRule.Exclusive;
+    private static AcquisitionRule AcquisitionRuleFor(LockOptions options) => options.Shared ? AcquisitionRule.Shared : AcquisitionRule.Exclusive;
 
-    private static LockOptions Check(string name, LockOptions? options)
+    private static LockOptions ValidateOptions(string name, LockOptions? options)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         LockOptions settings = options ?? LockOptions.Default;
-        HoldRules.Check(settings);
+        CoordinationRules.ValidateOptions(settings);
         return settings;
     }
 }

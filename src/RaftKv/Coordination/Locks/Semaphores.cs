@@ -20,7 +20,7 @@ public sealed class Semaphores
     public async ValueTask<SemaphoreHandle> AcquireAsync(
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default) =>
         await AcquireOrDefaultAsync(name, countMax, options, cancellationToken).InPlace()
-            ?? throw HoldRules.TimeoutError(
+            ?? throw CoordinationRules.TimeoutError(
                 $"No slot of the semaphore '{name}' was free", (options ?? WaitOptions.Default).WaitTimeout, isBlockedLocally: false);
 
     /// <summary>Acquires a slot of a semaphore, or returns null if none is free within <see cref="WaitOptions.WaitTimeout"/>.</summary>
@@ -34,11 +34,12 @@ public sealed class Semaphores
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        HoldRules.CheckCount(countMax, nameof(countMax));
+        CoordinationRules.CheckCount(countMax, nameof(countMax));
         WaitOptions settings = options ?? WaitOptions.Default;
-        HoldRules.Check(settings);
+        CoordinationRules.ValidateOptions(settings);
         (WaitEntry? entry, _) = await _getWaitQueue(name).WaitAsync(
-            WaitRule.Limited(countMax), default, settings.TimeToLive, new WaitDeadline(_time, settings.WaitTimeout), cancellationToken).InPlace();
+            AcquisitionRule.Limited(countMax), default, settings.TimeToLive, new WaitDeadline(_time, settings.WaitTimeout),
+            cancellationToken).InPlace();
         return entry is null ? null : new SemaphoreHandle(entry, name);
     }
 }

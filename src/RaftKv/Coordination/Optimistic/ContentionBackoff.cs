@@ -12,40 +12,40 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
     private const int KeysMax = 1024;
 
     // A key counts as contended for this many bursts after another process has written it.
-    private const int ContendedBursts = 3;
+    private const int ContentionWindowBursts = 3;
     private const int PollsMax = 48;
 
     // The writes that others may make for each of ours. It is just under 2, so that three busy processes never all wait at once.
-    private const double OtherWritesPerWrite = 1.75;
+    private const double OtherWritesPerOwnWrite = 1.75;
 
     // For how many bursts a process that has had less than its share continues without waiting.
     private const int CreditBurstsMax = 3;
 
-    private static readonly Limits Uncontended = new(Commits: 32, TimeSpan.FromMilliseconds(100), QuietPolls: 1);
-    private static readonly Limits Contended = new(Commits: 8, TimeSpan.FromMilliseconds(40), QuietPolls: 4);
+    private static readonly BurstLimits UncontendedLimits = new(Commits: 32, TimeSpan.FromMilliseconds(100), QuietPolls: 1);
+    private static readonly BurstLimits ContendedLimits = new(Commits: 8, TimeSpan.FromMilliseconds(40), QuietPolls: 4);
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(1);
     private static readonly RangeOptions LocalRead = new() { Serializable = true, KeysOnly = true };
 
     private readonly Lock _lock = new();
-    private Dictionary<string, Burst> _bursts = [];
-    private Dictionary<string, Burst> _olderBursts = [];
+    private Dictionary<string, WriteBurst> _bursts = [];
+    private Dictionary<string, WriteBurst> _olderBursts = [];
 
     /// <summary>Records an attempt to commit.</summary>
     /// <param name="key">The key.</param>
     /// <param name="read">The pair that the attempt read, or null if the key did not exist.</param>
     /// <param name="start">The timestamp at which the attempt began.</param>
     /// <param name="writes">How many revisions it wrote, which is 0 after a conflict.</param>
-    public void Record(string key, KeyValue? read, long start, int writes)
+    public void RecordAttempt(string key, KeyValue? read, long start, int writes)
     {
         lock (_lock)
         {
-            Burst burst = BurstOf(key);
-            if (burst.Commits > 0 && time.GetElapsedTime(burst.LastActive, start) > burst.Pause)
+            WriteBurst burst = BurstOf(key);
+            if (burst.Commits > 0 && time.GetElapsedTime(burst.LastActiveAt, start) > burst.Pause)
                 burst.Reset();
-            burst.LastActive = time.GetTimestamp();
-            burst.Observe(read);
+            burst.LastActiveAt = time.GetTimestamp();
+            burst.ObserveOtherWrites(read);
             if (writes > 0)
                 burst.Add(writes, time.GetElapsedTime(start));
         }
@@ -56,15 +56,15 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
     /// <exception cref="RaftKvException">The key could not be read.</exception>
     public async ValueTask<bool> WaitAsync(string key, CancellationToken cancellationToken)
     {
-        Burst burst;
+        WriteBurst burst;
         TimeSpan pause;
         lock (_lock)
         {
             burst = BurstOf(key);
-            if (!burst.IsComplete || time.GetElapsedTime(burst.LastActive) > burst.Pause)
+            if (!burst.IsComplete || time.GetElapsedTime(burst.LastActiveAt) > burst.Pause)
                 return false;
             pause = burst.End();
-            if (burst.Credit >= 0)
+            if (burst.WriteCredit >= 0)
                 return false;
         }
         WaitDeadline deadline = new(time, WaitMax);
@@ -75,20 +75,20 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
             RangeResult found = await store.RangeAsync(KeyRange.Single(key), LocalRead, cancellationToken).InPlace();
             lock (_lock)
             {
-                quietPolls = burst.Observe(found.Items is [var pair] ? pair : null) ? 0 : quietPolls + 1;
-                if (burst.Credit < 0 && quietPolls < burst.Limits.QuietPolls && polls < PollsMax && !deadline.IsExpired)
+                quietPolls = burst.ObserveOtherWrites(found.Items is [var pair] ? pair : null) ? 0 : quietPolls + 1;
+                if (burst.WriteCredit < 0 && quietPolls < burst.BurstLimits.QuietPolls && polls < PollsMax && !deadline.IsExpired)
                     continue;
-                burst.Credit = Math.Max(0, burst.Credit);
+                burst.WriteCredit = Math.Max(0, burst.WriteCredit);
                 return true;
             }
         }
     }
 
-    private Burst BurstOf(string key)
+    private WriteBurst BurstOf(string key)
     {
-        if (_bursts.TryGetValue(key, out Burst? burst))
+        if (_bursts.TryGetValue(key, out WriteBurst? burst))
             return burst;
-        burst = _olderBursts.GetValueOrDefault(key) ?? new Burst();
+        burst = _olderBursts.GetValueOrDefault(key) ?? new WriteBurst();
         if (_bursts.Count == KeysMax)
         {
             (_bursts, _olderBursts) = (_olderBursts, _bursts);
@@ -99,39 +99,39 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
 
     // A burst ends when it has reached both the commits and the duration. The duration keeps the timer's resolution from slowing a fast store.
     // The wait after a burst ends when QuietPolls reads in a row have found the key unchanged.
-    private sealed record Limits(int Commits, TimeSpan Duration, int QuietPolls);
+    private sealed record BurstLimits(int Commits, TimeSpan Duration, int QuietPolls);
 
-    private sealed class Burst
+    private sealed class WriteBurst
     {
-        private long _number;
-        private long _contendedUntil;
+        private long _burstNumber;
+        private long _contendedUntilBurst;
         private long _writes;
         private TimeSpan _duration;
         private long? _version;
 
         /// <summary>The writes of other processes beyond their share. It is negative while they have had less.</summary>
-        public double Credit { get; set; }
+        public double WriteCredit { get; set; }
 
         public int Commits { get; private set; }
 
-        public long LastActive { get; set; }
+        public long LastActiveAt { get; set; }
 
-        public bool IsComplete => Commits >= Limits.Commits && _duration >= Limits.Duration;
+        public bool IsComplete => Commits >= BurstLimits.Commits && _duration >= BurstLimits.Duration;
 
         /// <summary>The time in which another process can finish a failing attempt and commit the next one.</summary>
         public TimeSpan Pause => Clamp(2 * _duration / Commits);
 
-        public Limits Limits => _number < _contendedUntil ? Contended : Uncontended;
+        public BurstLimits BurstLimits => _burstNumber < _contendedUntilBurst ? ContendedLimits : UncontendedLimits;
 
         /// <summary>Counts the writes of other processes from the key's version, and returns whether there were any.</summary>
-        public bool Observe(KeyValue? pair)
+        public bool ObserveOtherWrites(KeyValue? pair)
         {
             long version = pair?.Version ?? 0;
             // The version decreases after a deletion or a stale read.
             long otherWrites = Math.Max(0, version - (_version ?? version));
             _version = version;
             if (otherWrites > 0)
-                (Credit, _contendedUntil) = (Credit + otherWrites, _number + ContendedBursts);
+                (WriteCredit, _contendedUntilBurst) = (WriteCredit + otherWrites, _burstNumber + ContentionWindowBursts);
             return otherWrites > 0;
         }
 
@@ -140,13 +140,13 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider time)
 
         public void Reset() => (Commits, _writes, _duration) = (0, 0, TimeSpan.Zero);
 
-        /// <summary>Charges the burst to <see cref="Credit"/>, and returns the time between the polls that follow.</summary>
+        /// <summary>Charges the burst to <see cref="WriteCredit"/>, and returns the time between the polls that follow.</summary>
         public TimeSpan End()
         {
             // Every 4th pause is twice as long, every 16th four times, and so on. That admits processes whose round trips are far longer than ours.
-            long factor = 1L << (int)(long.TrailingZeroCount(++_number) / 2);
-            (TimeSpan pause, double share) = (Clamp(Pause * factor), OtherWritesPerWrite * _writes);
-            Credit = Math.Min(Credit, CreditBurstsMax * share) - share;
+            long factor = 1L << (int)(long.TrailingZeroCount(++_burstNumber) / 2);
+            (TimeSpan pause, double share) = (Clamp(Pause * factor), OtherWritesPerOwnWrite * _writes);
+            WriteCredit = Math.Min(WriteCredit, CreditBurstsMax * share) - share;
             Reset();
             return pause;
         }

@@ -16,10 +16,10 @@ public sealed class OptimisticTransaction
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, KeyValue?> _reads = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, (byte[]? Value, PutOptions? Options)> _writes = new(StringComparer.Ordinal);
-    private readonly RangeReads _ranges = new();
+    private readonly RangeReadSet _ranges = new();
 
     // Keys that were read after this attempt had written them.
-    private readonly HashSet<string> _readBack = [];
+    private readonly HashSet<string> _keysReadAfterWrite = [];
 
     // The values that the previous attempt's failed commit returned. They are from this attempt's revision.
     private readonly Dictionary<string, KeyValue?> _valuesFromConflict = [];
@@ -43,10 +43,10 @@ public sealed class OptimisticTransaction
 
     internal bool IsReadOnly => _writes.Count == 0;
 
-    internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys).Union(_ranges.Names)];
+    internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys).Union(_ranges.RangeDescriptions)];
 
     /// <summary>The keys that were both read and written, each with the pair that was read.</summary>
-    internal IEnumerable<KeyValuePair<string, KeyValue?>> Updated => _reads.Where(read => _writes.ContainsKey(read.Key));
+    internal IEnumerable<KeyValuePair<string, KeyValue?>> ReadAndWrittenKeys => _reads.Where(read => _writes.ContainsKey(read.Key));
 
     /// <summary>Reads a value as text. Returns null if the key does not exist.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
@@ -61,7 +61,7 @@ public sealed class OptimisticTransaction
     {
         ArgumentNullException.ThrowIfNull(type);
         // Resume on the thread pool instead of using InPlace, because JSON converters are the caller's code.
-        return await ReadAsync(key).ConfigureAwait(false) is { } pair ? JsonValues.Read(pair, type) : default;
+        return await ReadAsync(key).ConfigureAwait(false) is { } pair ? JsonValueDeserializer.Read(pair, type) : default;
     }
 
     /// <summary>Reads a range in key order. Any insert, change or deletion in the range before the commit makes the function run again.</summary>
@@ -105,13 +105,13 @@ public sealed class OptimisticTransaction
             RequireOpen();
             if (_writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written))
             {
-                _readBack.Add(key);
-                return written.Value is null ? null : Uncommitted(key, written.Value);
+                _keysReadAfterWrite.Add(key);
+                return written.Value is null ? null : UncommittedPair(key, written.Value);
             }
             if (_reads.TryGetValue(key, out KeyValue? cached) || _valuesFromConflict.TryGetValue(key, out cached))
                 return _reads[key] = cached;
         }
-        KeyValue? pair = Single(await ReadSnapshotAsync(KeyRange.Single(key), keysOnly: false).InPlace());
+        KeyValue? pair = SinglePairOrNull(await ReadSnapshotAsync(KeyRange.Single(key), keysOnly: false).InPlace());
         lock (_lock)
         {
             RequireOpen();
@@ -128,7 +128,7 @@ public sealed class OptimisticTransaction
         TransactionResult found = await _store.TransactAsync(Transaction.Always(ranges), _cancellationToken).InPlace();
         _revision = Task.FromResult(found.Revision);
         foreach (((KeyRange keys, bool keysOnly), OperationResult result) in reads.Zip(found.Results))
-            _prefetched[(RangeReads.IdOf(keys), keysOnly)] = (RangeResult)result;
+            _prefetched[(RangeReadSet.IdOf(keys), keysOnly)] = (RangeResult)result;
     }
 
     /// <summary>Called when the function has returned. Later reads and writes throw.</summary>
@@ -147,7 +147,7 @@ public sealed class OptimisticTransaction
                 ? Operation.Put(KeyRange.Bytes(write.Key), value, options)
                 : Operation.Delete(write.Key))])
             .Else([.. _reads.Keys.Select(Operation.Get)]);
-        if (_writes.Count + _optionalPuts?.Count <= Transaction.OptionalWritesMax)
+        if (_writes.Count + _optionalPuts?.Count <= Transaction.OptionalWriteTrimThreshold)
             commit = commit.Then([.. _optionalPuts!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
         try
         {
@@ -155,20 +155,20 @@ public sealed class OptimisticTransaction
                 return null;
             OptimisticTransaction next = new(_store, _cancellationToken) { _revision = Task.FromResult(result.Revision) };
             foreach ((string key, OperationResult found) in _reads.Keys.Zip(result.Results))
-                next._valuesFromConflict[key] = Single((RangeResult)found);
+                next._valuesFromConflict[key] = SinglePairOrNull((RangeResult)found);
             return next;
         }
         catch (FutureRevisionException)
         {
-            // This error signals a conflict: a key was deleted from a range that was read. See RangeReads.
+            // This error signals a conflict: a key was deleted from a range that was read. See RangeReadSet.
             return new OptimisticTransaction(_store, _cancellationToken);
         }
         catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.TooManyOperations && _ranges.KeyCount > 0)
         {
             throw new InvalidRequestException(tooLarge.Error,
                 $"The transaction is too large to commit. It writes {_writes.Count} keys, and has read {_reads.Count} single keys and "
-                + $"{_ranges.KeyCount} keys in ranges ({string.Join(", ", _ranges.Names.Take(3))}). Ranges can contain about 4,000 keys, and fewer "
-                + $"with many other reads or writes. Read a smaller range, or keep the count in a key. {tooLarge.Message}");
+                + $"{_ranges.KeyCount} keys in ranges ({string.Join(", ", _ranges.RangeDescriptions.Take(3))}). Ranges can contain about 4,000 "
+                + $"keys, and fewer with many other reads or writes. Read a smaller range, or keep the count in a key. {tooLarge.Message}");
         }
     }
 
@@ -185,9 +185,9 @@ public sealed class OptimisticTransaction
             foreach ((string key, (byte[]? value, _)) in _writes.Where(write => range.Contains(KeyRange.Bytes(write.Key))))
             {
                 if (!keysOnly)
-                    _readBack.Add(key);
+                    _keysReadAfterWrite.Add(key);
                 if (value is not null)
-                    pairs.Add(Uncommitted(key, value));
+                    pairs.Add(UncommittedPair(key, value));
             }
             pairs.Sort(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
             return pairs;
@@ -197,15 +197,15 @@ public sealed class OptimisticTransaction
     // The first read determines the snapshot's revision. Concurrent reads wait for it.
     private ValueTask<RangeResult> ReadSnapshotAsync(KeyRange keys, bool keysOnly)
     {
-        TaskCompletionSource<long>? first = null;
+        TaskCompletionSource<long>? revisionSource = null;
         lock (_lock)
         {
             RequireOpen();
-            if (_prefetched.Count > 0 && _prefetched.TryGetValue((RangeReads.IdOf(keys), keysOnly), out RangeResult? found))
+            if (_prefetched.Count > 0 && _prefetched.TryGetValue((RangeReadSet.IdOf(keys), keysOnly), out RangeResult? found))
                 return new ValueTask<RangeResult>(found);
-            _revision ??= (first = new TaskCompletionSource<long>()).Task;
+            _revision ??= (revisionSource = new TaskCompletionSource<long>()).Task;
         }
-        return first is null ? ReadAtAsync(keys, keysOnly, _revision) : ReadFirstAsync(keys, keysOnly, first);
+        return revisionSource is null ? ReadAtAsync(keys, keysOnly, _revision) : ReadFirstAsync(keys, keysOnly, revisionSource);
     }
 
     private async ValueTask<RangeResult> ReadFirstAsync(KeyRange keys, bool keysOnly, TaskCompletionSource<long> revision)
@@ -265,13 +265,13 @@ public sealed class OptimisticTransaction
 
     private PutOptions? InheritedOptions(string key)
     {
-        if (!_reads.TryGetValue(key, out KeyValue? read) && (read = _ranges.Find(key)) is null && !_readBack.Contains(key))
+        if (!_reads.TryGetValue(key, out KeyValue? read) && (read = _ranges.Find(key)) is null && !_keysReadAfterWrite.Contains(key))
             return null;
         return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written) ? written.Options : PutOptions.KeepingLease(read?.Lease);
     }
 
     /// <summary>Adds a put that is omitted if the transaction is large, or writes the same key.</summary>
-    internal void WriteIfRoom(PutOperation put)
+    internal void AddOptionalPut(PutOperation put)
     {
         lock (_lock)
             (_optionalPuts ??= []).Add(put);
@@ -286,8 +286,8 @@ public sealed class OptimisticTransaction
         }
     }
 
-    private static KeyValue Uncommitted(string key, byte[] value) =>
+    private static KeyValue UncommittedPair(string key, byte[] value) =>
         new() { Key = KeyRange.Bytes(key), Value = value, CreateRevision = 0, ModRevision = 0, Version = 0 };
 
-    private static KeyValue? Single(RangeResult found) => found.Items is [var pair] ? pair : null;
+    private static KeyValue? SinglePairOrNull(RangeResult found) => found.Items is [var pair] ? pair : null;
 }

@@ -9,17 +9,17 @@ namespace RaftKv.Coordination;
 /// own revision, watch event and outcome. That transaction requires the key to have the value from which the update was computed. It is therefore
 /// correct even if the previous update fails or arrives later. No await before a caller's function continues inline.
 /// </remarks>
-internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, KeyQueues queues, ContentionBackoff backoff)
+internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, LocalKeyLockTable keyLocks, ContentionBackoff backoff)
 {
     private const int BatchSizeMax = 128;
-    private const int BatchGrowth = 32;
+    private const int BatchGrowthFactor = 32;
 
     // A condition on a value repeats it in the log. A larger value ends the batch.
     private const int ComparedBytesMax = 4096;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Backlog> _backlogs = [];
-    private long _arrivals;
+    private long _lastSequenceNumber;
 
     private enum AttemptOutcome : byte
     {
@@ -33,8 +33,8 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
     {
         ArgumentNullException.ThrowIfNull(key);
         cancellationToken.ThrowIfCancellationRequested();
-        WaitDeadline deadline = new(time, OptimisticRunner.ConflictTimeout);
-        PendingUpdate update = new(key, Interlocked.Increment(ref _arrivals), compute, deadline, cancellationToken);
+        WaitDeadline deadline = new(time, OptimisticTransactionRunner.ConflictTimeout);
+        PendingUpdate update = new(key, Interlocked.Increment(ref _lastSequenceNumber), compute, deadline, cancellationToken);
         Enqueue(update);
         if (await update.Completion.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
             ExceptionDispatchInfo.Throw(failure);
@@ -47,12 +47,13 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         {
             if (!_backlogs.TryGetValue(update.Key, out backlog))
                 _backlogs[update.Key] = backlog = new Backlog(update.Key);
-            backlog.Waiting.Enqueue(update, update.Number);
+            backlog.Waiting.Enqueue(update, update.SequenceNumber);
         }
         Schedule(backlog);
     }
 
-    // While updates wait, a batch is always queued for the key. If a function or a request hangs, KeyQueues starts that batch after a short time.
+    // While updates wait, a batch is always queued for the key. If a function or a request hangs, LocalKeyLockTable starts that batch after a short
+    // time.
     private void Schedule(Backlog backlog)
     {
         lock (_lock)
@@ -60,16 +61,16 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
             if (backlog.IsScheduled || backlog.Waiting.Count == 0)
                 return;
             backlog.IsScheduled = true;
-            backlog.Batches++;
+            backlog.ActiveBatchCount++;
         }
         _ = RunBatchAsync(backlog);
     }
 
-    private PendingUpdate? Dequeue(Backlog backlog, long numberMax = long.MaxValue)
+    private PendingUpdate? Dequeue(Backlog backlog, long sequenceNumberMax = long.MaxValue)
     {
         lock (_lock)
         {
-            while (backlog.Waiting.TryPeek(out PendingUpdate? update, out long number) && number <= numberMax)
+            while (backlog.Waiting.TryPeek(out PendingUpdate? update, out long number) && number <= sequenceNumberMax)
             {
                 backlog.Waiting.Dequeue();
                 if (!update.Cancellation.IsCancellationRequested)
@@ -81,7 +82,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
 
     private async Task RunBatchAsync(Backlog backlog)
     {
-        using IDisposable reservation = await queues.EnterAsync([backlog.Key], CancellationToken.None).ConfigureAwait(false);
+        using IDisposable reservation = await keyLocks.EnterAsync([backlog.Key], CancellationToken.None).ConfigureAwait(false);
         lock (_lock)
             backlog.IsScheduled = false;
         if (Dequeue(backlog) is { } first)
@@ -91,7 +92,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         }
         lock (_lock)
         {
-            if (--backlog.Batches == 0 && backlog.Waiting.Count == 0)
+            if (--backlog.ActiveBatchCount == 0 && backlog.Waiting.Count == 0)
                 _backlogs.Remove(backlog.Key);
         }
     }
@@ -99,13 +100,13 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
     private async Task ReadAndCommitAsync(Backlog backlog, PendingUpdate first)
     {
         first.RestoreContext();
-        long lastArrival = Interlocked.Read(ref _arrivals);
+        long lastSequenceNumber = Interlocked.Read(ref _lastSequenceNumber);
         long start;
         KeyValue? stored;
         try
         {
             if (await backoff.WaitAsync(first.Key, first.Cancellation).ConfigureAwait(false))
-                first.Conflict = null;
+                first.ReadFromConflict = null;
             start = time.GetTimestamp();
             stored = await ReadAsync(first).ConfigureAwait(false);
         }
@@ -113,7 +114,8 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         {
             Complete(first, failure);
             // The updates that waited for this read fail with it. Otherwise their timeouts would add up during an outage.
-            while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } && Dequeue(backlog, lastArrival) is { } waiting)
+            while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout }
+                && Dequeue(backlog, lastSequenceNumber) is { } waiting)
                 Complete(waiting, failure);
             return;
         }
@@ -127,12 +129,13 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         // One conflict usually fails the rest of the batch, so send less while another process keeps winning, or while requests are reordered.
         (int commits, bool hasConflict) =
             (attempts.Count(static attempt => attempt == AttemptOutcome.Committed), attempts.Contains(AttemptOutcome.Conflicted));
-        backlog.BatchSize = Math.Clamp(hasConflict ? Math.Max(2 * commits, backlog.BatchSize / 2) : BatchGrowth * backlog.BatchSize, 1, BatchSizeMax);
+        backlog.BatchSize = Math.Clamp(
+            hasConflict ? Math.Max(2 * commits, backlog.BatchSize / 2) : BatchGrowthFactor * backlog.BatchSize, 1, BatchSizeMax);
         // A later update of this batch has replaced the value that the first one's conflict returned.
         if (commits > 0)
-            first.Conflict = null;
+            first.ReadFromConflict = null;
         if (commits > 0 || hasConflict)
-            backoff.Record(first.Key, stored, start, commits);
+            backoff.RecordAttempt(first.Key, stored, start, commits);
     }
 
     // Computes and sends the update, and advances the batch's expected value, before it first yields.
@@ -148,7 +151,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
             Transaction commit = batch.Append(KeyRange.Single(update.Key), value, isFirst);
             if (await store.TryCommitAsync(commit, update.Cancellation).ConfigureAwait(false) is { Succeeded: false } conflict)
             {
-                update.Conflict = conflict.Results is [RangeResult found] ? found : null;
+                update.ReadFromConflict = conflict.Results is [RangeResult found] ? found : null;
                 return Retry(update);
             }
             Complete(update, null);
@@ -187,15 +190,16 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
 
     private async ValueTask<KeyValue?> ReadAsync(PendingUpdate update)
     {
-        RangeResult found = update.Conflict ?? await store.RangeAsync(KeyRange.Single(update.Key), new RangeOptions(), update.Cancellation).InPlace();
-        update.Conflict = null;
+        RangeResult found = update.ReadFromConflict
+            ?? await store.RangeAsync(KeyRange.Single(update.Key), new RangeOptions(), update.Cancellation).InPlace();
+        update.ReadFromConflict = null;
         return found.Items is [var pair] ? pair : null;
     }
 
     private AttemptOutcome Retry(PendingUpdate update)
     {
         if (update.Deadline.IsExpired)
-            Complete(update, OptimisticRunner.ConflictTimeoutError([update.Key]));
+            Complete(update, OptimisticTransactionRunner.ConflictTimeoutError([update.Key]));
         else
             Enqueue(update);
         return AttemptOutcome.Conflicted;
@@ -214,7 +218,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, Ke
         public bool IsScheduled { get; set; }
 
         /// <summary>How many batches are queued or running.</summary>
-        public int Batches { get; set; }
+        public int ActiveBatchCount { get; set; }
 
         public int BatchSize { get; set; } = BatchSizeMax;
     }

@@ -9,17 +9,18 @@ namespace RaftKv.Coordination;
 internal sealed record DelayedItem(string Id, DateTimeOffset Due, TimeSpan? Duration = null, long ClaimRevision = 0, long Lease = 0)
 {
     // The claim of a short delay expires within this time, which saves comparing the clocks.
-    private static readonly TimeSpan ExpiryWait = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ClaimExpiryWait = TimeSpan.FromSeconds(1);
 
-    public static Comparer<DelayedItem> Order { get; } = Comparer<DelayedItem>.Create(
+    public static Comparer<DelayedItem> CheckTimeComparer { get; } = Comparer<DelayedItem>.Create(
         static (left, right) => left.CheckAt == right.CheckAt ? string.CompareOrdinal(left.Id, right.Id) : left.CheckAt.CompareTo(right.CheckAt));
 
     /// <summary>When this process checks whether the item is due, by its own clock.</summary>
-    public DateTimeOffset CheckAt { get; init; } = Duration is null ? Due : Due + ExpiryWait;
+    public DateTimeOffset CheckAt { get; init; } = Duration is null ? Due : Due + ClaimExpiryWait;
 
     /// <summary>Returns null unless the claim is a delay with a due time.</summary>
     public static DelayedItem? FromClaim(string id, KeyValue claim) =>
-        !QueueConsumerKeys.IsRunningClaim(claim.Value.Span) && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } due } record
-            ? new(id, due, record.Detail == ClaimRecord.DateDetail ? null : due - record.Since, claim.ModRevision, claim.Lease)
+        !QueueConsumerKeyMatcher.IsRunningClaim(claim.Value.Span)
+            && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } due } record
+            ? new(id, due, record.Detail == ClaimRecord.AbsoluteDateMarker ? null : due - record.Since, claim.ModRevision, claim.Lease)
             : null;
 }

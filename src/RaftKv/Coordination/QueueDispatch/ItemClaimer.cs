@@ -7,36 +7,36 @@ namespace RaftKv.Coordination;
 /// Other processes compete for the same items. So each of n consumers has alternatives: if item i is taken, the transaction tries i + n, and so on.
 /// The consumers thereby get the first items that are still ready, without another round trip.
 /// </remarks>
-internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueView view, HandlerPolicy? policy)
+internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueView view, QueueHandlerPolicy? policy)
 {
-    private const int DepthMax = 8;
+    private const int CandidatesPerConsumerMax = 8;
 
     // Leases without a key, which are kept while consumers wait, so that a new item needs no grant.
     private readonly List<HeldLease> _leases = [];
-    private readonly string _replica = policy?.Replica ?? (StoreEnvironment.MemberOf(context.Store) is { } member
+    private readonly string _replica = policy?.Replica ?? (StoreEnvironment.EmbeddedStoreOf(context.Store) is { } member
         ? $"member {member.Status.NodeId.Value}"
         : $"{Environment.MachineName}/{Environment.ProcessId}");
 
     private bool _needsNewLeases;
 
     /// <summary>How many items each consumer should try. It follows the competition that the last transactions have met.</summary>
-    public int Depth { get; private set; } = 1;
+    public int CandidatesPerConsumer { get; private set; } = 1;
 
     /// <summary>Whether the last transaction has lost every item to other processes, although it had the most alternatives.</summary>
     public bool IsHighlyContended { get; private set; }
 
-    public async ValueTask ReserveLeasesAsync(int count, TimeSpan timeToLive)
+    public async ValueTask ReserveLeasesAsync(int consumerCount, TimeSpan timeToLive)
     {
-        if (_leases.Exists(lease => lease.TimeToLive != timeToLive || !lease.IsAlive || lease.Ended.IsCancellationRequested))
+        if (_leases.Exists(lease => lease.TimeToLive != timeToLive || !lease.IsAlive || lease.EndedToken.IsCancellationRequested))
             ReturnLeases();
-        if (_leases.Count < count)
-            await Task.WhenAll(Enumerable.Range(0, count - _leases.Count).Select(_ => AddLeaseAsync(timeToLive))).InPlace();
+        if (_leases.Count < consumerCount)
+            await Task.WhenAll(Enumerable.Range(0, consumerCount - _leases.Count).Select(_ => AddLeaseAsync(timeToLive))).InPlace();
     }
 
     public void ReturnLeases()
     {
         foreach (HeldLease lease in _leases)
-            _ = lease.Ended.IsCancellationRequested ? context.Leases.DiscardAsync(lease).AsTask() : context.Leases.ReturnAsync(lease).AsTask();
+            _ = lease.EndedToken.IsCancellationRequested ? context.Leases.DiscardAsync(lease).AsTask() : context.Leases.ReturnAsync(lease).AsTask();
         _leases.Clear();
     }
 
@@ -44,35 +44,35 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
     public async ValueTask DeadLetterAsync(ReadyItem item)
     {
         AttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? AttemptRecord.UnfinishedReason);
-        Transaction change = new(ReadyConditions(item), keys.DeadLetter(item.Id, record, context.Now), []);
+        Transaction change = new(ReadyConditions(item), keys.DeadLetterOperations(item.Id, record, context.Now), []);
         if (await context.Store.TryCommitAsync(change).InPlace() is null or { Succeeded: true })
-            policy?.DeadLettered(item.Id, record);
+            policy?.OnDeadLettered(item.Id, record);
         view.Index.Set(new ReadyItem(item.Id, Attempts: null));
     }
 
     /// <param name="items">The items to try, at least one for each consumer.</param>
-    /// <param name="count">The number of consumers. Their leases must have been reserved.</param>
+    /// <param name="consumerCount">The number of consumers. Their leases must have been reserved.</param>
     /// <param name="keyToDelete">A key that is deleted if the last consumer gets an item.</param>
     /// <returns>The claims in queue order, or null if the queue is paused.</returns>
-    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyItem> items, int count, ConsumerKey? keyToDelete)
+    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyItem> items, int consumerCount, ConsumerPresenceKey? keyToDelete)
     {
         DateTimeOffset now = context.Now;
-        byte[] value = new ClaimRecord(QueueItemState.Running, now, now + (policy?.Timeout ?? HandlerPolicy.OverdueAfter), _replica).Write();
-        Operation[] chains = new Operation[count];
-        for (int i = 0; i < count; i++)
+        byte[] value = new ClaimRecord(QueueItemState.Running, now, now + (policy?.Timeout ?? QueueHandlerPolicy.OverdueAfter), _replica).Encode();
+        Operation[] chains = new Operation[consumerCount];
+        for (int i = 0; i < consumerCount; i++)
         {
             chains[i] = BuildClaim(
-                i, new PutOptions { Lease = _leases[i].Id }, i == count - 1 && keyToDelete is not null ? [keyToDelete.Deletion] : []);
+                i, new PutOptions { Lease = _leases[i].Id }, i == consumerCount - 1 && keyToDelete is not null ? [keyToDelete.DeleteOperation] : []);
         }
         (int Index, long Revision)[] outcomes;
         try
         {
             // The transaction cannot be canceled, because that could count an attempt that nobody makes.
-            Transaction claim = new([Compare.Version(keys.Paused).Equal(0)], chains, []);
+            Transaction claim = new([Compare.Version(keys.PausedKey).Equal(0)], chains, []);
             TransactionResult? result = await context.Store.TryCommitAsync(claim).InPlace();
             if (result is { Succeeded: false })
                 return null;
-            outcomes = result is null ? await ReadOutcomesAsync(items, count).InPlace() : OutcomesOf(result, count);
+            outcomes = result is null ? await ReadOutcomesAsync(items, consumerCount).InPlace() : OutcomesOf(result, consumerCount);
         }
         catch (Exception error) when (error is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
         {
@@ -87,55 +87,58 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
         }
         if (keyToDelete is not null && outcomes[^1].Index < items.Count)
             _ = keyToDelete.ReturnLeaseAsync().AsTask();
-        return Collect(items, outcomes);
+        return CollectClaims(items, outcomes);
 
         // The attempt is counted together with the claim, so it counts even if the consumer crashes.
-        Operation BuildClaim(int index, PutOptions lease, Operation[] extra)
+        Operation BuildClaim(int index, PutOptions putOptions, Operation[] extra)
         {
-            (string id, AttemptRecord before) = (items[index].Id, items[index].Attempts!.Value);
-            Operation[] take =
-                [Operation.Put(keys.Claims.Key(id), value, lease), Operation.Put(keys.Attempts.Key(id), before.Next().Write()), .. extra];
+            (string id, AttemptRecord previousAttempts) = (items[index].Id, items[index].Attempts!.Value);
+            Operation[] claimWrites =
+                [Operation.Put(keys.Claims.Key(id), value, putOptions), Operation.Put(
+                    keys.Attempts.Key(id), previousAttempts.Next().Encode()), .. extra];
             return Operation.Nested(
-                new(ReadyConditions(items[index]), take, index + count < items.Count ? [BuildClaim(index + count, lease, extra)] : []));
+                new(ReadyConditions(items[index]), claimWrites, index + consumerCount < items.Count
+                    ? [BuildClaim(index + consumerCount, putOptions, extra)]
+                    : []));
         }
     }
 
     // For each consumer, the index of its item. The index is past the last item if the consumer has got none.
-    private static (int Index, long Revision)[] OutcomesOf(TransactionResult result, int count) => [.. result.Results.Select((chain, index) =>
+    private static (int Index, long Revision)[] OutcomesOf(TransactionResult result, int consumerCount) => [.. result.Results.Select((chain, index) =>
     {
         for (OperationResult? tried = chain; tried is TransactionResult { Succeeded: false } lost; tried = lost.Results.SingleOrDefault())
-            index += count;
+            index += consumerCount;
         return (index, result.Revision);
     })];
 
     // After a lost response, the leases show which claims belong to this process.
-    private async ValueTask<(int Index, long Revision)[]> ReadOutcomesAsync(List<ReadyItem> items, int count)
+    private async ValueTask<(int Index, long Revision)[]> ReadOutcomesAsync(List<ReadyItem> items, int consumerCount)
     {
         KeyValue?[] claims = await Task.WhenAll(items.Select(item => context.Store.GetAsync(keys.Claims.Key(item.Id)).AsTask())).InPlace();
         view.Reset();
-        return [.. _leases.Take(count).Select(lease => Array.FindIndex(claims, claim => claim?.Lease == lease.Id))
+        return [.. _leases.Take(consumerCount).Select(lease => Array.FindIndex(claims, claim => claim?.Lease == lease.Id))
             .Select(index => index < 0 ? (items.Count, 0) : (index, claims[index]!.CreateRevision))];
     }
 
-    private List<ClaimedItem> Collect(List<ReadyItem> items, (int Index, long Revision)[] outcomes)
+    private List<ClaimedItem> CollectClaims(List<ReadyItem> items, (int Index, long Revision)[] outcomes)
     {
-        (int count, int needed) = (outcomes.Length, 1);
-        List<ClaimedItem> claimed = new(count);
-        for (int i = count - 1; i >= 0; i--)
+        (int consumerCount, int candidatesNeeded) = (outcomes.Length, 1);
+        List<ClaimedItem> claimed = new(consumerCount);
+        for (int i = consumerCount - 1; i >= 0; i--)
         {
             (int index, long revision) = outcomes[i];
-            for (int lost = i; lost < Math.Min(index, items.Count); lost += count)
-                Drop(items[lost]);
-            needed = Math.Max(needed, index < items.Count ? (index / count) + 1 : 2 * (index / count));
+            for (int lostIndex = i; lostIndex < Math.Min(index, items.Count); lostIndex += consumerCount)
+                Drop(items[lostIndex]);
+            candidatesNeeded = Math.Max(candidatesNeeded, index < items.Count ? (index / consumerCount) + 1 : 2 * (index / consumerCount));
             if (index >= items.Count)
                 continue;
             view.Index.Remove(items[index].Id);
             claimed.Add(new(items[index], new WaitEntry(context.Store, context.Leases, _leases[i], keys.Claims.Key(items[index].Id), revision)));
             _leases.RemoveAt(i);
         }
-        (IsHighlyContended, _needsNewLeases) = (claimed.Count == 0 && Depth == DepthMax, false);
-        Depth = Math.Min(DepthMax, Math.Max(needed, Depth - 1));
-        claimed.Sort(static (left, right) => ReadyItem.Order.Compare(left.Item, right.Item));
+        (IsHighlyContended, _needsNewLeases) = (claimed.Count == 0 && CandidatesPerConsumer == CandidatesPerConsumerMax, false);
+        CandidatesPerConsumer = Math.Min(CandidatesPerConsumerMax, Math.Max(candidatesNeeded, CandidatesPerConsumer - 1));
+        claimed.Sort(static (left, right) => ReadyItem.SortKeyComparer.Compare(left.Item, right.Item));
         return claimed;
     }
 
@@ -149,9 +152,9 @@ internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueVie
 
     private Compare[] ReadyConditions(ReadyItem item) =>
     [
-        Compare.Version(keys.Claims.Single(item.Id)).Equal(0),
-        Compare.Version(keys.Items.Single(item.Id)).NotEqual(0),
-        Compare.ModRevision(keys.Attempts.Single(item.Id)).Equal(item.RecordRevision),
+        Compare.Version(keys.Claims.SingleKeyRange(item.Id)).Equal(0),
+        Compare.Version(keys.Items.SingleKeyRange(item.Id)).NotEqual(0),
+        Compare.ModRevision(keys.Attempts.SingleKeyRange(item.Id)).Equal(item.RecordRevision),
     ];
 
     private async Task AddLeaseAsync(TimeSpan timeToLive)

@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Takes the items of one queue through a dispatcher. It is thread-safe.</summary>
-internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, HandlerPolicy? policy)
+internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, QueueHandlerPolicy? policy)
 {
     private static readonly ReadOptions LocalRead = new() { Serializable = true };
 
@@ -20,7 +20,7 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, Handle
                 return (null, true);
             if (await waiting.InPlace() is not { } claimed)
                 return (null, false);
-            if (await OpenAsync(claimed, (options as TakeOptions)?.AttemptsMax).InPlace() is { } item)
+            if (await LoadItemAsync(claimed, (options as TakeOptions)?.AttemptsMax).InPlace() is { } item)
                 return (item, false);
         }
     }
@@ -29,14 +29,15 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, Handle
     /// <returns>False if every replica has failed to read the item. The caller then still holds it.</returns>
     public async ValueTask<bool> TryReturnUnreadableAsync(QueueItem item)
     {
-        string noteKey = keys.Attempts.KeyText(item.Id + QueueKeys.UnreadableSuffix);
-        Transaction read = Transaction.Always(Operation.Get(noteKey), Operation.Range(keys.Handlers.All), Operation.Range(keys.LegacyConsumers));
+        string unreadableMarkerKey = keys.Attempts.KeyText(item.Id + QueueKeys.UnreadableSuffix);
+        Transaction read = Transaction.Always(
+            Operation.Get(unreadableMarkerKey), Operation.Range(keys.Handlers.All), Operation.Range(keys.LegacyConsumers));
         RangeResult[] found = [.. (await context.Store.TransactAsync(read).InPlace()).Results.Cast<RangeResult>()];
-        string[] handlers = [.. found[1].Items.Select(keys.Handlers.IdOf).Where(ItemId.IsValid)];
+        string[] handlers = [.. found[1].Items.Select(keys.Handlers.IdOf).Where(QueueItemId.IsValid)];
         string[] failedHandlers =
             [.. found[0].Items.SelectMany(static pair => pair.ValueText.Split('\n')).Append(Dispatcher.HandlerId).Intersect(handlers)];
-        item.WriteOnReturn = Operation.Put(noteKey, string.Join('\n', failedHandlers));
-        if (failedHandlers.Length == handlers.Length && !found[2].Items.Any(ContenderKey.Matches))
+        item.WriteOnReturn = Operation.Put(unreadableMarkerKey, string.Join('\n', failedHandlers));
+        if (failedHandlers.Length == handlers.Length && !found[2].Items.Any(LockKeyMatcher.Matches))
             return false;
         policy!.Skip(item.Id);
         await item.ReturnAsync().InPlace();
@@ -44,7 +45,7 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, Handle
     }
 
     // Returns null if the item was canceled meanwhile. Values are read apart from the claims, so that large ones do not exceed a response's limit.
-    private async ValueTask<QueueItem?> OpenAsync(ClaimedItem claimed, int? attemptsMax)
+    private async ValueTask<QueueItem?> LoadItemAsync(ClaimedItem claimed, int? attemptsMax)
     {
         (IKeyValueStore store, string id, QueueItem? item) = (context.Store, claimed.Item.Id, null);
         try
@@ -53,11 +54,11 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeys keys, Handle
             byte[] key = keys.Items.Key(id);
             if ((await store.GetAsync(key, LocalRead).InPlace() ?? await store.GetAsync(key).InPlace()) is not { } pair)
                 return null;
-            KeyValue? trace = policy is not null && QueueTraces.HasListeners
+            KeyValue? tracePair = policy is not null && QueueTracing.HasListeners
                 ? await store.GetAsync(keys.Attempts.Key(id + QueueKeys.TraceSuffix), StoreEnvironment.IsEmbedded(store) ? LocalRead : null).InPlace()
                 : null;
-            item = new QueueItem(context, keys, claimed, pair.Value, attemptsMax) { TraceContext = trace?.ValueText };
-            if (policy is null || HandlerPolicy.IsSuspect(claimed.Item))
+            item = new QueueItem(context, keys, claimed, pair.Value, attemptsMax) { TraceContext = tracePair?.ValueText };
+            if (policy is null || QueueHandlerPolicy.MayHaveCausedCrash(claimed.Item))
                 _ = NotifyWhenReleasedAsync(item);
             return item;
         }

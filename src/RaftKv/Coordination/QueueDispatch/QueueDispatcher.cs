@@ -4,7 +4,7 @@ using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Node.Telemetry;
 using RaftKv.Watch;
-using static RaftKv.Coordination.WaitingConsumers;
+using static RaftKv.Coordination.ConsumerWaitList;
 
 namespace RaftKv.Coordination;
 
@@ -16,23 +16,23 @@ internal sealed class QueueDispatcher
     private const int IdleLeasesMax = 4;
 
     // This many of the waiting processes race for the first item. So one or two crashed processes delay nothing.
-    private const int RacersMax = 3;
+    private const int CompetingProcessesMax = 3;
 
     private static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(125);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     // How long the view is kept without consumers, so that a consumer that polls does not read all delayed items each time.
-    private static readonly TimeSpan IdleTime = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
     private readonly QueueContext _context;
     private readonly QueueKeys _keys;
-    private readonly HandlerPolicy? _policy;
+    private readonly QueueHandlerPolicy? _policy;
     private readonly WakeSignal _signal;
     private readonly QueueView _view;
     private readonly ItemClaimer _claimer;
-    private readonly DelayMonitor _delays;
-    private readonly ConsumerKey _waitingKey;
-    private readonly ConsumerKey _handlerKey;
+    private readonly DelayedItemReleaser _delayedItemReleaser;
+    private readonly ConsumerPresenceKey _waitingKey;
+    private readonly ConsumerPresenceKey _handlerKey;
     private int _batchMax = BatchMax;
     private long _lastUsedAt;
     private (string? Id, long Since) _firstReady;
@@ -42,19 +42,19 @@ internal sealed class QueueDispatcher
     /// <param name="context">The store.</param>
     /// <param name="keys">The queue.</param>
     /// <param name="policy">A hosted handler's policy, with which the loop runs until it is stopped. Otherwise the loop ends when idle.</param>
-    public QueueDispatcher(QueueContext context, QueueKeys keys, HandlerPolicy? policy)
+    public QueueDispatcher(QueueContext context, QueueKeys keys, QueueHandlerPolicy? policy)
     {
         (_context, _keys, _policy, _lastUsedAt) = (context, keys, policy, context.Time.GetTimestamp());
         _signal = new WakeSignal(context.Store, context.Time);
         _view = new QueueView(context.Store, keys, _signal.Set, OnConsumerChanged);
         _claimer = new ItemClaimer(context, keys, _view, policy);
-        _waitingKey = new ConsumerKey(context, keys.Waiting, hasClock: policy is null, _signal.Set);
-        _handlerKey = new ConsumerKey(context, keys.Handlers, hasClock: true, _signal.Set);
-        _delays = new DelayMonitor(context, keys, _view, policy is null ? _waitingKey : _handlerKey);
-        Consumers = new WaitingConsumers(context.Store, _signal.Set);
+        _waitingKey = new ConsumerPresenceKey(context, keys.WaitingProcesses, publishesClock: policy is null, _signal.Set);
+        _handlerKey = new ConsumerPresenceKey(context, keys.Handlers, publishesClock: true, _signal.Set);
+        _delayedItemReleaser = new DelayedItemReleaser(context, keys, _view, policy is null ? _waitingKey : _handlerKey);
+        Consumers = new ConsumerWaitList(context.Store, _signal.Set);
     }
 
-    public WaitingConsumers Consumers { get; }
+    public ConsumerWaitList Consumers { get; }
 
     /// <summary>The ID under which a hosted handler is registered.</summary>
     public string HandlerId => _handlerKey.Id;
@@ -74,9 +74,9 @@ internal sealed class QueueDispatcher
     /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers.</summary>
     public async Task RunAsync()
     {
-        BackgroundTrace.Suppress();
-        using ReserveScope reserve = new(ReserveUse.Step);
-        while (!((_isStopping || (_policy is null && _context.Time.GetElapsedTime(_lastUsedAt) >= IdleTime)) && Consumers.TryClose()))
+        TraceSuppressor.Suppress();
+        using SpaceReserveScope reserve = new(SpaceReserveUse.CleanupStep);
+        while (!((_isStopping || (_policy is null && _context.Time.GetElapsedTime(_lastUsedAt) >= IdleTimeout)) && Consumers.TryClose()))
         {
             TimeSpan? pause = TimeSpan.Zero;
             try
@@ -105,11 +105,11 @@ internal sealed class QueueDispatcher
         await Task.WhenAll(_waitingKey.RevokeAsync().AsTask(), _handlerKey.RevokeAsync().AsTask()).InPlace();
     }
 
-    private static TimeSpan? Earlier(TimeSpan? first, TimeSpan? second) => first is null || second < first ? second : first;
+    private static TimeSpan? ShorterOf(TimeSpan? first, TimeSpan? second) => first is null || second < first ? second : first;
 
     private void OnConsumerChanged(WatchEvent change)
     {
-        _waitingKey.Observe(change);
+        _waitingKey.UpdateRank(change);
         if (change.Current is null && _keys.Handlers.FindId(change.Key.Span) is not null)
             _policy?.OnHandlerLeft();
     }
@@ -127,53 +127,53 @@ internal sealed class QueueDispatcher
     {
         _view.Update();
         List<Consumer> batch = Consumers.PeekBatch(_batchMax);
-        Consumer[] expired = Consumers.Expired;
+        Consumer[] expired = Consumers.TimedOutConsumers;
         if (batch.Count == 0)
         {
             _claimer.ReturnLeases();
             await _waitingKey.DeleteAsync().InPlace();
             if (_policy is null)
-                return IdleTime;
+                return IdleTimeout;
         }
         _lastUsedAt = _context.Time.GetTimestamp();
         TimeSpan timeToLive = _policy?.Options.TimeToLive ?? batch[0].ClaimOptions.TimeToLive;
-        TimeSpan? nextSkipEnd = _policy?.ExpireSkips();
+        TimeSpan? timeUntilSkipsEnd = _policy?.ExpireSkips();
         if (Interlocked.Exchange(ref _isStale, false))
             await CatchUpAsync(timeToLive).InPlace();
-        (List<ReadyItem> items, TimeSpan? stallEnd) = await SelectAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
+        (List<ReadyItem> items, TimeSpan? timeUntilStallEnd) = await SelectCandidatesAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
         if (_policy is not null && !_handlerKey.Exists)
             await _handlerKey.WriteAsync(timeToLive, _view.Revision).InPlace();
-        bool hasEndedDelays = await _delays.ReleaseDueItemsAsync(timeToLive, _batchMax, isUrgent: expired.Length > 0).InPlace();
+        bool hasEndedDelays = await _delayedItemReleaser.ReleaseDueItemsAsync(timeToLive, _batchMax, isUrgent: expired.Length > 0).InPlace();
         if (hasEndedDelays)
-            (items, stallEnd) = await SelectAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
+            (items, timeUntilStallEnd) = await SelectCandidatesAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
 
         if (batch.Count > 0 && items.Count > 0)
             await ClaimAsync(batch, items).InPlace();
         else if (hasEndedDelays)
             return TimeSpan.Zero;
         else if (expired.Length > 0)
-            await ExpireAsync(expired, timeToLive).InPlace();
+            await TimeOutConsumersAsync(expired, timeToLive).InPlace();
         else if (batch.Count > 0 && !_waitingKey.Exists)
             await _waitingKey.WriteAsync(timeToLive, _view.Revision).InPlace();
         else
         {
             await _claimer.ReserveLeasesAsync(Math.Min(batch.Count, IdleLeasesMax), timeToLive).InPlace();
-            return Earlier(Earlier(nextSkipEnd, stallEnd), _delays.NextCheck);
+            return ShorterOf(ShorterOf(timeUntilSkipsEnd, timeUntilStallEnd), _delayedItemReleaser.TimeUntilNextCheck);
         }
         return TimeSpan.Zero;
     }
 
     // A process leaves one item to each process that has waited longer, so that a new item does not cost a transaction in every process. If the first
     // item stays ready, those processes may have crashed. Each further StallTime then doubles the number of processes that try that item.
-    private async ValueTask<(List<ReadyItem> Items, TimeSpan? StallEnd)> SelectAsync(int consumers, bool mayDefer)
+    private async ValueTask<(List<ReadyItem> Items, TimeSpan? StallEnd)> SelectCandidatesAsync(int consumers, bool mayDefer)
     {
-        int waitersAhead = mayDefer && _waitingKey.Exists && _waitingKey.Rank >= RacersMax ? (int)_waitingKey.Rank : 0;
-        int count = Math.Max(1, consumers * Math.Min(_claimer.Depth, _batchMax));
-        List<ReadyItem> items = await _view.FindAsync(waitersAhead + count, _batchMax, _policy is null ? null : _policy.Accepts).InPlace();
+        int waitersAhead = mayDefer && _waitingKey.Exists && _waitingKey.Rank >= CompetingProcessesMax ? (int)_waitingKey.Rank : 0;
+        int count = Math.Max(1, consumers * Math.Min(_claimer.CandidatesPerConsumer, _batchMax));
+        List<ReadyItem> items = await _view.FindReadyItemsAsync(waitersAhead + count, _batchMax, _policy is null ? null : _policy.Accepts).InPlace();
         if (_view.IsPaused || items.Count == 0)
             return ([], null);
-        if (_policy is not null && items.Find(HandlerPolicy.IsSuspect) is { } suspect)
-            items.RemoveAll(item => item != suspect && HandlerPolicy.IsSuspect(item));
+        if (_policy is not null && items.Find(QueueHandlerPolicy.MayHaveCausedCrash) is { } suspect)
+            items.RemoveAll(item => item != suspect && QueueHandlerPolicy.MayHaveCausedCrash(item));
         if (waitersAhead == 0)
             return (items, null);
         if (_firstReady.Id != items[0].Id)
@@ -198,8 +198,9 @@ internal sealed class QueueDispatcher
         {
             if (batch.Count == 0)
                 return;
-            ConsumerKey? keyToDelete = _waitingKey.Exists && batch.Count == Consumers.Count ? _waitingKey : null;
-            claimed = await _claimer.ClaimAsync(items[..Math.Min(items.Count, batch.Count * _claimer.Depth)], batch.Count, keyToDelete).InPlace();
+            ConsumerPresenceKey? keyToDelete = _waitingKey.Exists && batch.Count == Consumers.Count ? _waitingKey : null;
+            claimed = await _claimer.ClaimAsync(
+                items[..Math.Min(items.Count, batch.Count * _claimer.CandidatesPerConsumer)], batch.Count, keyToDelete).InPlace();
             if (_policy is not null)
                 claimed?.ForEach(_policy.RecordClaim);
         }
@@ -213,7 +214,7 @@ internal sealed class QueueDispatcher
     }
 
     // A consumer gets null only from a view that is at least as new as its timeout.
-    private async ValueTask ExpireAsync(Consumer[] expired, TimeSpan timeToLive)
+    private async ValueTask TimeOutConsumersAsync(Consumer[] expired, TimeSpan timeToLive)
     {
         Consumer[] timedOut = Array.FindAll(expired, static consumer => consumer.HasCurrentView);
         if (timedOut.Length == 0)

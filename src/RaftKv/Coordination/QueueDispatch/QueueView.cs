@@ -19,15 +19,15 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
 
     // The items that consumers of earlier releases hold. Their completions can leave records behind.
     private readonly HashSet<string> _legacyClaims = [];
-    private readonly Dictionary<string, Changes> _changes = [];
+    private readonly Dictionary<string, ItemChangeFlags> _changes = [];
     private QueueWatch? _watch;
     private int _pageSize = PageSizeMin;
 
     // The index has every ready item whose ID sorts before this one.
-    private string _firstUnreadId = QueueKeys.Folder.First;
+    private string _firstUnreadId = QueueKeys.KeyFolder.FirstId;
 
     [Flags]
-    private enum Changes
+    private enum ItemChangeFlags
     {
         ItemPut = 1,
         ItemDeleted = 2,
@@ -35,7 +35,7 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
         ClaimDeleted = 8,
     }
 
-    public ItemIndex Index { get; private set; } = new();
+    public QueueItemIndex Index { get; private set; } = new();
 
     /// <summary>The copy has every change up to this revision. It is 0 until the queue is read.</summary>
     public long Revision { get; private set; }
@@ -46,7 +46,7 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
     public void Reset()
     {
         _watch?.Dispose();
-        (_watch, Index, Revision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeys.Folder.First, PageSizeMin);
+        (_watch, Index, Revision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeys.KeyFolder.FirstId, PageSizeMin);
         _legacyClaims.Clear();
     }
 
@@ -55,18 +55,18 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
     /// <summary>Applies the changes that the watch has reported.</summary>
     public void Update()
     {
-        while (_watch?.Next() is { } batch)
+        while (_watch?.DequeueBatch() is { } batch)
         {
             foreach (WatchEvent change in batch.Events)
             {
                 if (change.Revision != Revision)
-                    EndRevision();
+                    ApplyRevisionChanges();
                 Revision = change.Revision;
                 RecordChange(change);
             }
-            EndRevision();
+            ApplyRevisionChanges();
         }
-        if (_watch is { HasEnded: true } || Index.LacksNextDelay)
+        if (_watch is { HasEnded: true } || Index.IsNextDelayedItemEvicted)
         {
             Exception? failure = _watch?.Failure;
             Reset();
@@ -76,21 +76,21 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
     }
 
     /// <summary>Returns the first ready items that a filter accepts, with their attempts.</summary>
-    public async ValueTask<List<ReadyItem>> FindAsync(int count, int batchMax, Func<ReadyItem, bool>? accepts)
+    public async ValueTask<List<ReadyItem>> FindReadyItemsAsync(int count, int batchMax, Func<ReadyItem, bool>? accepts)
     {
         while (true)
         {
             List<ReadyItem> found = [];
             foreach (ReadyItem item in Index.Ready)
             {
-                if (found.Count == count || string.CompareOrdinal(item.Position, _firstUnreadId) >= 0)
+                if (found.Count == count || string.CompareOrdinal(item.SortKey, _firstUnreadId) >= 0)
                     break;
                 if (accepts?.Invoke(item) != false)
                     found.Add(item);
             }
             if (found.Exists(static item => item.Attempts is null))
                 await ReadRecordsAsync([.. Index.Ready.Where(static item => item.Attempts is null).Take(batchMax)]).InPlace();
-            else if (found.Count < count && _firstUnreadId != QueueKeys.Folder.End)
+            else if (found.Count < count && _firstUnreadId != QueueKeys.KeyFolder.EndId)
                 await ReadPageAsync().InPlace();
             else
                 return found;
@@ -102,15 +102,16 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
         if (keys.Items.FindId(change.Key.Span) is { } item)
         {
             if (change.Current is null or { Version: 1 })
-                _changes[item] = _changes.GetValueOrDefault(item) | (change.Current is null ? Changes.ItemDeleted : Changes.ItemPut);
+                _changes[item] = _changes.GetValueOrDefault(item) | (change.Current is null ? ItemChangeFlags.ItemDeleted : ItemChangeFlags.ItemPut);
         }
-        else if (keys.Claims.FindId(change.Key.Span) is { } claimed)
+        else if (keys.Claims.FindId(change.Key.Span) is { } claimedId)
         {
-            _changes[claimed] = _changes.GetValueOrDefault(claimed) | (change.Current is null ? Changes.ClaimDeleted : Changes.ClaimPut);
+            _changes[claimedId] =
+                _changes.GetValueOrDefault(claimedId) | (change.Current is null ? ItemChangeFlags.ClaimDeleted : ItemChangeFlags.ClaimPut);
             if (change.Current is { } claim)
-                RecordClaim(claimed, claim);
+                RecordClaim(claimedId, claim);
         }
-        else if (change.Key.Span.SequenceEqual(keys.Paused.Start.Span))
+        else if (change.Key.Span.SequenceEqual(keys.PausedKey.Start.Span))
         {
             IsPaused = change.Current is not null;
         }
@@ -130,17 +131,18 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
     }
 
     // The changes of one revision are judged together. A deleted claim, for example, makes an item ready unless the item was deleted too.
-    private void EndRevision()
+    private void ApplyRevisionChanges()
     {
-        foreach ((string id, Changes changes) in _changes)
+        foreach ((string id, ItemChangeFlags changes) in _changes)
         {
-            if ((changes & Changes.ClaimPut) != 0)
+            if ((changes & ItemChangeFlags.ClaimPut) != 0)
                 continue;
             Index.Remove(id);
             bool hadLegacyClaim = _legacyClaims.Remove(id);
-            if (string.CompareOrdinal(id, _firstUnreadId) >= 0 || (changes == (Changes.ItemDeleted | Changes.ClaimDeleted) && !hadLegacyClaim))
+            if (string.CompareOrdinal(id, _firstUnreadId) >= 0
+                || (changes == (ItemChangeFlags.ItemDeleted | ItemChangeFlags.ClaimDeleted) && !hadLegacyClaim))
                 continue;
-            if (changes != Changes.ItemPut)
+            if (changes != ItemChangeFlags.ItemPut)
                 Index.Set(new ReadyItem(id, Attempts: null));
             else if (Index.Ready.Count < ReadyMax)
                 Index.Set(ReadyItem.NeverDelivered(id));
@@ -152,20 +154,21 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
 
     private async ValueTask ReadPageAsync()
     {
-        QueueKeys.Folder[] folders = [keys.Items, keys.Claims, keys.Attempts];
+        QueueKeys.KeyFolder[] folders = [keys.Items, keys.Claims, keys.Attempts];
         IEnumerable<Operation> reads = folders.Select(folder => Operation.Range(
-            folder.Between(_firstUnreadId, QueueKeys.Folder.End), new RangeOptions { Limit = _pageSize, KeysOnly = folder != keys.Claims }));
-        TransactionResult read = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keys.Paused)])).InPlace();
+            folder.Between(_firstUnreadId, QueueKeys.KeyFolder.EndId), new RangeOptions { Limit = _pageSize, KeysOnly = folder != keys.Claims }));
+        TransactionResult read = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keys.PausedKey)])).InPlace();
         RangeResult[] pages = [.. read.Results.Cast<RangeResult>()];
         // Before this ID, the pages have all keys of every item.
-        string end = folders.Zip(pages, static (folder, page) => page.More ? QueueKeys.ItemIdOf(folder.IdOf(page.Items[^1])) : QueueKeys.Folder.End)
+        string end = folders.Zip(
+            pages, static (folder, page) => page.More ? QueueKeys.ItemIdOf(folder.IdOf(page.Items[^1])) : QueueKeys.KeyFolder.EndId)
             .Min(StringComparer.Ordinal)!;
         HashSet<string> items = [.. pages[0].Items.Select(keys.Items.IdOf)];
         Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keys.Claims.IdOf);
         HashSet<string> records = [.. pages[2].Items.Select(keys.Attempts.IdOf)];
         foreach (string id in items.Union(claims.Keys).Union(records.Select(QueueKeys.ItemIdOf)))
         {
-            if (string.CompareOrdinal(id, end) >= 0 || !ItemId.IsValid(id))
+            if (string.CompareOrdinal(id, end) >= 0 || !QueueItemId.IsValid(id))
                 continue;
             if (items.Contains(id) && claims.TryGetValue(id, out KeyValue? claim))
                 RecordClaim(id, claim);
@@ -185,8 +188,8 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
         RangeOptions countOnly = new() { CountOnly = true };
         Operation[] reads = [.. unreadItems.SelectMany(item => (Operation[])
         [
-            Operation.Range(keys.Items.Single(item.Id), countOnly), Operation.Range(keys.Claims.Single(item.Id)),
-            Operation.Range(keys.Records(item.Id)),
+            Operation.Range(keys.Items.SingleKeyRange(item.Id), countOnly), Operation.Range(keys.Claims.SingleKeyRange(item.Id)),
+            Operation.Range(keys.AttemptRecordRange(item.Id)),
         ])];
         TransactionResult read = await store.TransactAsync(Transaction.Always(reads)).InPlace();
         List<Operation> cleanup = [];
@@ -197,11 +200,14 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
             if (found[0].Count == 0)
             {
                 if (found[1].Count + found[2].Count > 0)
-                    cleanup.Add(Operation.Nested(Transaction.When(Compare.Version(keys.Items.Single(id)).Equal(0)).Then(keys.Remove(id))));
+                {
+                    cleanup.Add(
+                        Operation.Nested(Transaction.When(Compare.Version(keys.Items.SingleKeyRange(id)).Equal(0)).Then(keys.RemoveOperations(id))));
+                }
             }
             else if (found[1].Items is [var claim])
                 RecordClaim(id, claim);
-            else if (found[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeys.DateSuffix) && ItemId.DueTimeOf(id) is { } due)
+            else if (found[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeys.DateSuffix) && QueueItemId.DueTimeOf(id) is { } due)
                 Index.Set(new DelayedItem(id, due));
             else
                 Index.Set(new ReadyItem(id, AttemptRecord.Read(record), record?.ModRevision ?? 0));

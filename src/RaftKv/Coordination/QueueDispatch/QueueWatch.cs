@@ -29,7 +29,7 @@ internal sealed class QueueWatch : IDisposable
     /// <summary>Why the watch has ended, or null if it is enough to read the queue again.</summary>
     public Exception? Failure { get; private set; }
 
-    public WatchBatch? Next()
+    public WatchBatch? DequeueBatch()
     {
         if (_batches.TryDequeue(out WatchBatch? batch))
             Interlocked.Add(ref _pendingBytes, -SizeOf(batch));
@@ -62,7 +62,7 @@ internal sealed class QueueWatch : IDisposable
         catch (Exception failure)
         {
             Failure = failure is ObjectDisposedException closed
-                ? ChangeWait.StoreClosedError(closed)
+                ? KeyChangeWaiter.StoreClosedError(closed)
                 : failure is CompactedException ? null : failure;
         }
         _hasEnded = true;

@@ -17,11 +17,11 @@ public sealed class Queues
 
     private readonly IKeyValueStore _store;
     private readonly QueueContext _context;
-    private readonly OldestReadySearch _search;
+    private readonly OldestReadyItemFinder _oldestReadyFinder;
     private readonly ConcurrentDictionary<string, QueueConsumer> _consumers = new();
 
     internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases) =>
-        (_store, _context, _search) = (store, new QueueContext(store, time, leases), new OldestReadySearch(store));
+        (_store, _context, _oldestReadyFinder) = (store, new QueueContext(store, time, leases), new OldestReadyItemFinder(store));
 
     /// <summary>Adds an item to the end of a queue.</summary>
     /// <param name="name">The queue's name.</param>
@@ -112,7 +112,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<string> ScheduleAsync(
         string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        Producer(name).SendAsync(value, due, cancellationToken);
+        CreateProducer(name).SendAsync(value, due, cancellationToken);
 
     /// <summary>Schedules an item as JSON.</summary>
     /// <param name="name">The queue's name.</param>
@@ -137,7 +137,7 @@ public sealed class Queues
     public ValueTask<string> ScheduleAsync(
         OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null,
         CancellationToken cancellationToken = default) =>
-        Producer(name).AddAsync(transaction, value, due, cancellationToken);
+        CreateProducer(name).AddToTransactionAsync(transaction, value, due, cancellationToken);
 
     /// <summary>Schedules an item as JSON when an optimistic transaction commits. This never causes a conflict.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -162,7 +162,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync(
         string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        Producer(name).PrepareAsync(value, due, cancellationToken);
+        CreateProducer(name).PrepareAsync(value, due, cancellationToken);
 
     /// <summary>Creates an operation that schedules an item as JSON, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -183,7 +183,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item, for example because it was completed.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<bool> CancelAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        Editor(name).CancelAsync(id, cancellationToken);
+        CreateEditor(name).CancelAsync(id, cancellationToken);
 
     /// <summary>Deletes an item when an optimistic transaction commits. If the item is completed first, the transaction runs again.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -192,7 +192,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<bool> CancelAsync(OptimisticTransaction transaction, string name, string id) =>
-        Editor(name).CancelAsync(transaction, id);
+        CreateEditor(name).CancelAsync(transaction, id);
 
     /// <summary>Creates an operation that deletes an item, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -200,7 +200,7 @@ public sealed class Queues
     /// <returns>A nested transaction, which succeeds if the item exists.</returns>
     /// <exception cref="ArgumentException"><paramref name="id"/> is not the ID of a queue item.</exception>
     public Operation PrepareCancel(string name, string id) =>
-        Editor(name).PrepareCancel(id);
+        CreateEditor(name).PrepareCancel(id);
 
     /// <summary>Takes the first item that is ready, and waits if there is none.</summary>
     /// <param name="name">The queue's name.</param>
@@ -216,8 +216,8 @@ public sealed class Queues
         ArgumentException.ThrowIfNullOrEmpty(name);
         WaitOptions waitOptions = options ?? WaitOptions.Default;
         int? attemptsMax = (waitOptions as TakeOptions)?.AttemptsMax;
-        HoldRules.Check(waitOptions);
-        HoldRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
+        CoordinationRules.ValidateOptions(waitOptions);
+        CoordinationRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
         WaitDeadline deadline = new(_context.Time, waitOptions.WaitTimeout);
         while (true)
         {
@@ -238,7 +238,7 @@ public sealed class Queues
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default) =>
-        await Inspector(name).GetStatusAsync(_search, cancellationToken).InPlace();
+        await CreateInspector(name).GetStatusAsync(_oldestReadyFinder, cancellationToken).InPlace();
 
     /// <summary>Lists one page of the running, delayed or dead items, with their times and reasons.</summary>
     /// <param name="name">The queue's name.</param>
@@ -249,7 +249,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<QueueItemPage> ListItemsAsync(
         string name, QueueItemState state, string? after = null, int limit = 100, CancellationToken cancellationToken = default) =>
-        Inspector(name).ListAsync(state, after, limit, cancellationToken);
+        CreateInspector(name).ListAsync(state, after, limit, cancellationToken);
 
     /// <summary>Stops the deliveries of a queue on all replicas. Running attempts continue, and producers can still add items.</summary>
     /// <param name="name">The queue's name.</param>
@@ -259,8 +259,8 @@ public sealed class Queues
     public async ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken = default)
     {
         QueueActivity activity = await GetActivityAsync(name, cancellationToken).InPlace();
-        await Editor(name).SetPausedAsync(true, cancellationToken).InPlace();
-        return !activity.HasOlderConsumers;
+        await CreateEditor(name).SetPausedAsync(true, cancellationToken).InPlace();
+        return !activity.HasLegacyConsumers;
     }
 
     /// <summary>Resumes the deliveries of a paused queue.</summary>
@@ -268,7 +268,7 @@ public sealed class Queues
     /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask ResumeAsync(string name, CancellationToken cancellationToken = default) =>
-        Editor(name).SetPausedAsync(false, cancellationToken);
+        CreateEditor(name).SetPausedAsync(false, cancellationToken);
 
     /// <summary>Makes a delayed, dead or running item ready. A running attempt is canceled, and is not counted.</summary>
     /// <param name="name">The queue's name.</param>
@@ -297,7 +297,7 @@ public sealed class Queues
             foreach (KeyValue record in page.Items)
             {
                 string id = keys.DeadLetters.IdOf(record);
-                if (ItemId.IsValid(id) && await _store.GetAsync(keys.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
+                if (QueueItemId.IsValid(id) && await _store.GetAsync(keys.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
                     yield return new DeadLetter(id, item.Value, AttemptRecord.Read(record));
             }
             remaining = page.More ? remaining.After(page.Items[^1].Key) : null;
@@ -320,7 +320,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such dead letter.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was deleted.</exception>
     public async ValueTask<bool> DeleteDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        await Editor(name).DeleteDeadLetterAsync(id, cancellationToken).InPlace();
+        await CreateEditor(name).DeleteDeadLetterAsync(id, cancellationToken).InPlace();
 
     /// <summary>Makes all dead letters ready again. Their next delivery is attempt 1.</summary>
     /// <param name="name">The queue's name.</param>
@@ -332,16 +332,16 @@ public sealed class Queues
 
     /// <summary>Describes a queue's consumers and running items. It reads the claims of all running, delayed and dead items.</summary>
     internal ValueTask<QueueActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
-        Inspector(name).GetActivityAsync(cancellationToken);
+        CreateInspector(name).GetActivityAsync(cancellationToken);
 
     /// <summary>Creates a consumer, whose dispatcher the caller must run.</summary>
-    internal QueueConsumer CreateConsumer(string name, HandlerPolicy? policy) => new(_context, new QueueKeys(name), policy);
+    internal QueueConsumer CreateConsumer(string name, QueueHandlerPolicy? policy) => new(_context, new QueueKeys(name), policy);
 
-    private QueueProducer Producer(string name) => new(_context, new QueueKeys(name));
+    private QueueProducer CreateProducer(string name) => new(_context, new QueueKeys(name));
 
-    private QueueInspector Inspector(string name) => new(_context, new QueueKeys(name));
+    private QueueInspector CreateInspector(string name) => new(_context, new QueueKeys(name));
 
-    private QueueEditor Editor(string name) => new(_store, new QueueKeys(name));
+    private QueueEditor CreateEditor(string name) => new(_store, new QueueKeys(name));
 
     private async Task DispatchAsync(string name, QueueConsumer consumer)
     {
@@ -351,7 +351,7 @@ public sealed class Queues
 
     private async ValueTask<T> MakeReadyAsync<T>(string name, Func<QueueEditor, ValueTask<T>> change)
     {
-        T result = await change(Editor(name)).InPlace();
+        T result = await change(CreateEditor(name)).InPlace();
         _consumers.GetValueOrDefault(name)?.Dispatcher.Invalidate();
         return result;
     }

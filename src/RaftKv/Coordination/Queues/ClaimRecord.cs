@@ -7,25 +7,26 @@ namespace RaftKv.Coordination;
 /// <param name="State">The item's state.</param>
 /// <param name="Since">When the item entered the state, by the writer's clock.</param>
 /// <param name="Until">When a delayed item is due, or when a running attempt is overdue.</param>
-/// <param name="Detail">The replica that runs the item, or <see cref="DateDetail"/>.</param>
+/// <param name="Detail">The replica that runs the item, or <see cref="AbsoluteDateMarker"/>.</param>
 internal readonly record struct ClaimRecord(QueueItemState State, DateTimeOffset? Since, DateTimeOffset? Until = null, string? Detail = null)
 {
     /// <summary>Marks a delay for which the producer has given a date instead of a duration.</summary>
-    public const string DateDetail = "date";
+    public const string AbsoluteDateMarker = "date";
 
-    private static readonly string[] States = ["running", "delayed", "dead"];
+    private static readonly string[] StateNames = ["running", "delayed", "dead"];
 
     public static ClaimRecord Read(KeyValue claim) =>
-        claim.ValueText.Split(' ', 4) is [var stateName, var since, var until, var detail] && Array.IndexOf(States, stateName) is >= 0 and var state
+        claim.ValueText.Split(' ', 4) is [var stateName, var since, var until, var detail]
+            && Array.IndexOf(StateNames, stateName) is >= 0 and var state
             ? new((QueueItemState)state, ReadTime(since), ReadTime(until), detail)
-            : new(claim.Lease == 0 ? QueueItemState.Dead : ExpiryLeaseIds.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
+            : new(claim.Lease == 0 ? QueueItemState.Dead : TtlLeaseIdRange.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
                 Since: null);
 
     public static DateTimeOffset? ReadTime(string millis) =>
-        long.TryParse(millis, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number <= ItemId.MillisMax
+        long.TryParse(millis, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number <= QueueItemId.MillisMax
             ? DateTimeOffset.FromUnixTimeMilliseconds(number)
             : null;
 
-    public byte[] Write() => KeyRange.Bytes(string.Create(
-        CultureInfo.InvariantCulture, $"{States[(int)State]} {Since?.ToUnixTimeMilliseconds()} {Until?.ToUnixTimeMilliseconds()} {Detail}"));
+    public byte[] Encode() => KeyRange.Bytes(string.Create(
+        CultureInfo.InvariantCulture, $"{StateNames[(int)State]} {Since?.ToUnixTimeMilliseconds()} {Until?.ToUnixTimeMilliseconds()} {Detail}"));
 }

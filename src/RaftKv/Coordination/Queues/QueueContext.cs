@@ -6,9 +6,9 @@ namespace RaftKv.Coordination;
 /// <param name="Leases">The pool of the consumers' leases.</param>
 internal sealed record QueueContext(IKeyValueStore Store, TimeProvider Time, LeasePool Leases)
 {
-    private readonly TimeProvider _wallClock = StoreEnvironment.CustomLeaseTimeOf(Store) ?? Time;
+    private readonly TimeProvider _wallClock = StoreEnvironment.CustomLeaseClockOf(Store) ?? Time;
 
-    public ItemIdSource Ids { get; } = new(Store);
+    public QueueItemIdGenerator IdGenerator { get; } = new(Store);
 
     /// <summary>The date for due times. It comes from the clock by which the store expires keys.</summary>
     public DateTimeOffset Now => _wallClock.GetUtcNow();

@@ -13,18 +13,19 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
     public async ValueTask SetPausedAsync(bool isPaused, CancellationToken cancellationToken)
     {
         // An operator must be able to stop the handlers of a full store.
-        using ReserveScope reserve = new(ReserveUse.Step);
-        Operation change = isPaused ? Operation.Put(keys.Paused.Start, default) : Operation.Delete(keys.Paused);
+        using SpaceReserveScope reserve = new(SpaceReserveUse.CleanupStep);
+        Operation change = isPaused ? Operation.Put(keys.PausedKey.Start, default) : Operation.Delete(keys.PausedKey);
         await store.TryCommitAsync(Transaction.Always(change), cancellationToken).InPlace();
     }
 
-    public ValueTask<bool> CancelAsync(string id, CancellationToken cancellationToken) => ChangeAsync(keys.Items, id, keys.Remove, cancellationToken);
+    public ValueTask<bool> CancelAsync(string id, CancellationToken cancellationToken) =>
+        ChangeAsync(keys.Items, id, keys.RemoveOperations, cancellationToken);
 
     public async ValueTask<bool> CancelAsync(OptimisticTransaction transaction, string id)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         ArgumentNullException.ThrowIfNull(id);
-        if (!ItemId.IsValid(id) || await transaction.ReadAsync(keys.Items.KeyText(id)).InPlace() is null)
+        if (!QueueItemId.IsValid(id) || await transaction.ReadAsync(keys.Items.KeyText(id)).InPlace() is null)
             return false;
         transaction.Delete(keys.Items.KeyText(id));
         transaction.Delete(keys.Claims.KeyText(id));
@@ -37,16 +38,16 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
     public Operation PrepareCancel(string id)
     {
         ArgumentNullException.ThrowIfNull(id);
-        return ItemId.IsValid(id)
-            ? Operation.Nested(WhenExistsIn(keys.Items, id).Then(keys.Remove(id)))
+        return QueueItemId.IsValid(id)
+            ? Operation.Nested(WhenExistsIn(keys.Items, id).Then(keys.RemoveOperations(id)))
             : throw new ArgumentException($"'{id}' is not the ID of a queue item. Pass the ID that ScheduleAsync has returned.", nameof(id));
     }
 
     public ValueTask<bool> DeleteDeadLetterAsync(string id, CancellationToken cancellationToken) =>
-        ChangeAsync(keys.DeadLetters, id, keys.Remove, cancellationToken);
+        ChangeAsync(keys.DeadLetters, id, keys.RemoveOperations, cancellationToken);
 
     public ValueTask<bool> RequeueAsync(string id, CancellationToken cancellationToken) =>
-        ChangeAsync(keys.DeadLetters, id, Requeue, cancellationToken);
+        ChangeAsync(keys.DeadLetters, id, RequeueOperations, cancellationToken);
 
     public async ValueTask<long> RequeueAllAsync(CancellationToken cancellationToken)
     {
@@ -67,36 +68,37 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
     public async ValueTask<bool> RetryNowAsync(string id, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(id);
-        if (!ItemId.IsValid(id))
+        if (!QueueItemId.IsValid(id))
             return false;
-        using ReserveScope reserve = new(ReserveUse.Step);
-        Transaction read = Transaction.Always(Operation.Range(keys.Claims.Single(id)), Operation.Range(keys.Attempts.Single(id)));
+        using SpaceReserveScope reserve = new(SpaceReserveUse.CleanupStep);
+        Transaction read = Transaction.Always(Operation.Range(keys.Claims.SingleKeyRange(id)), Operation.Range(keys.Attempts.SingleKeyRange(id)));
         while ((await store.TransactAsync(read, cancellationToken).InPlace()).Results is [RangeResult { Items: [var claim] }, RangeResult record])
         {
             // A canceled attempt is not counted. Otherwise retrying the last attempt would make the item a dead letter.
-            AttemptRecord uncounted = new(Math.Max(0, AttemptRecord.Read(record.Items.SingleOrDefault()).Count - 1), RestartedReason);
+            AttemptRecord decrementedAttempts = new(Math.Max(0, AttemptRecord.Read(record.Items.SingleOrDefault()).Count - 1), RestartedReason);
             Operation[] change = ClaimRecord.Read(claim).State switch
             {
-                QueueItemState.Running => [keys.Claims.Delete(id), Operation.Put(keys.Attempts.Key(id), uncounted.Write())],
-                QueueItemState.Delayed => keys.EndDelay(id),
-                _ => Requeue(id),
+                QueueItemState.Running => [keys.Claims.Delete(id), Operation.Put(keys.Attempts.Key(id), decrementedAttempts.Encode())],
+                QueueItemState.Delayed => keys.EndDelayOperations(id),
+                _ => RequeueOperations(id),
             };
-            Transaction retry = Transaction.When(Compare.ModRevision(keys.Claims.Single(id)).Equal(claim.ModRevision)).Then(change);
+            Transaction retry = Transaction.When(Compare.ModRevision(keys.Claims.SingleKeyRange(id)).Equal(claim.ModRevision)).Then(change);
             if (await store.TryCommitAsync(retry, cancellationToken).InPlace() is null or { Succeeded: true })
                 return true;
         }
         return false;
     }
 
-    private static Transaction WhenExistsIn(QueueKeys.Folder folder, string id) => Transaction.When(Compare.Version(folder.Single(id)).NotEqual(0));
+    private static Transaction WhenExistsIn(QueueKeys.KeyFolder folder, string id) =>
+        Transaction.When(Compare.Version(folder.SingleKeyRange(id)).NotEqual(0));
 
-    private Operation[] Requeue(string id) => [keys.DeadLetters.Delete(id), keys.Claims.Delete(id)];
+    private Operation[] RequeueOperations(string id) => [keys.DeadLetters.Delete(id), keys.Claims.Delete(id)];
 
     private async ValueTask<bool> ChangeAsync(
-        QueueKeys.Folder folder, string id, Func<string, Operation[]> change, CancellationToken cancellationToken)
+        QueueKeys.KeyFolder folder, string id, Func<string, Operation[]> change, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(id);
-        return ItemId.IsValid(id)
+        return QueueItemId.IsValid(id)
             && await store.TryCommitAsync(WhenExistsIn(folder, id).Then(change(id)), cancellationToken).InPlace() is null or { Succeeded: true };
     }
 }

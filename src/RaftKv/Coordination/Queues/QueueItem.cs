@@ -81,7 +81,7 @@ public sealed class QueueItem : Hold
         Operation[] removal = [_keys.Items.Delete(Id), _keys.Claims.Delete(Id), _keys.DeleteRecords(Id)];
         Transaction complete = new(transaction.Compares, [.. removal, .. transaction.Success], []);
         bool freesSpace = complete.PutBytesMax < _keys.Items.Key(Id).Length + Value.Length;
-        return EndClaimAsync(complete, freesSpace ? ReserveUse.Release : ReserveUse.Step, completes: true, cancellationToken);
+        return EndClaimAsync(complete, freesSpace ? SpaceReserveUse.FreesSpace : SpaceReserveUse.CleanupStep, completes: true, cancellationToken);
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -98,7 +98,8 @@ public sealed class QueueItem : Hold
         QueueKeys.CheckDelay(delay);
         AttemptRecord record = new(Attempt, reason);
         await (IsLastAttempt
-            ? EndClaimAsync(Transaction.Always(_keys.DeadLetter(Id, record, _context.Now)), ReserveUse.Step, completes: false, cancellationToken)
+            ? EndClaimAsync(Transaction.Always(_keys.DeadLetterOperations(Id, record, _context.Now)), SpaceReserveUse.CleanupStep, completes: false,
+                cancellationToken)
             : RequeueAsync(record, delay, cancellationToken)).InPlace();
     }
 
@@ -109,16 +110,17 @@ public sealed class QueueItem : Hold
     private ValueTask<bool> RequeueAsync(AttemptRecord record, TimeSpan delay, CancellationToken cancellationToken)
     {
         Transaction writes = Transaction.Always(
-            record == default ? _keys.Attempts.Delete(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Write()),
-            delay > TimeSpan.Zero ? _keys.Delay(Id, _context.Now, delay) : _keys.Claims.Delete(Id));
-        return EndClaimAsync(WriteOnReturn is null ? writes : writes.Then(WriteOnReturn), ReserveUse.Step, completes: false, cancellationToken);
+            record == default ? _keys.Attempts.Delete(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Encode()),
+            delay > TimeSpan.Zero ? _keys.DelayOperation(Id, _context.Now, delay) : _keys.Claims.Delete(Id));
+        return EndClaimAsync(
+            WriteOnReturn is null ? writes : writes.Then(WriteOnReturn), SpaceReserveUse.CleanupStep, completes: false, cancellationToken);
     }
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
-    private async ValueTask<bool> EndClaimAsync(Transaction transaction, ReserveUse use, bool completes, CancellationToken cancellationToken)
+    private async ValueTask<bool> EndClaimAsync(Transaction transaction, SpaceReserveUse use, bool completes, CancellationToken cancellationToken)
     {
-        using ReserveScope reserve = new(use);
-        KeyMonitor monitor = WaitEntry.Lease.Monitor!;
+        using SpaceReserveScope reserve = new(use);
+        KeyLossMonitor monitor = WaitEntry.Lease.Monitor!;
         monitor.ExpectsDeletion = true;
         try
         {

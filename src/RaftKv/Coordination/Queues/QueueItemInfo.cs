@@ -38,7 +38,7 @@ public sealed class QueueItemInfo
     public DateTimeOffset? Since => _claim.Since;
 
     /// <summary>When a delayed item is due. Null in the other states, and for a retry that an earlier release has delayed.</summary>
-    public DateTimeOffset? DueTime => State != QueueItemState.Delayed ? null : _claim.Until ?? (Attempts == 0 ? ItemId.DueTimeOf(Id) : null);
+    public DateTimeOffset? DueTime => State != QueueItemState.Delayed ? null : _claim.Until ?? (Attempts == 0 ? QueueItemId.DueTimeOf(Id) : null);
 
     /// <summary>Whether the attempt has run for longer than its handler's timeout, or for more than 15 minutes if there is no timeout.</summary>
     public bool IsOverdue { get; }

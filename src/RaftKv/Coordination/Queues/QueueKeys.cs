@@ -11,7 +11,7 @@ namespace RaftKv.Coordination;
 internal sealed class QueueKeys
 {
     /// <summary>The prefix under which each queue has an empty key, so that operators can list queues. A queue's own keys may be anywhere.</summary>
-    public const string NameRoot = "raftkv/queues/";
+    public const string QueueListPrefix = "raftkv/queues/";
 
     /// <summary>The note that keeps an item from being delivered before the date in its ID, even if its claim has expired.</summary>
     public const string DateSuffix = ".date";
@@ -29,34 +29,34 @@ internal sealed class QueueKeys
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         Name = name;
-        (Items, Claims) = (new Folder($"{name}/items/"), new Folder($"{name}/taken/"));
-        (Attempts, DeadLetters) = (new Folder($"{name}/attempts/"), new Folder($"{name}/dead/"));
+        (Items, Claims) = (new KeyFolder($"{name}/items/"), new KeyFolder($"{name}/taken/"));
+        (Attempts, DeadLetters) = (new KeyFolder($"{name}/attempts/"), new KeyFolder($"{name}/dead/"));
     }
 
     public string Name { get; }
 
-    public Folder Items { get; }
+    public KeyFolder Items { get; }
 
-    public Folder Claims { get; }
+    public KeyFolder Claims { get; }
 
     /// <summary>The <see cref="AttemptRecord"/> of each item that was delivered and is not a dead letter.</summary>
     /// <remarks>An item's notes are here too, under its ID and an ending. Earlier releases ignore them, and one range deletes them all.</remarks>
-    public Folder Attempts { get; }
+    public KeyFolder Attempts { get; }
 
     /// <summary>The final <see cref="AttemptRecord"/> of each dead letter.</summary>
-    public Folder DeadLetters { get; }
+    public KeyFolder DeadLetters { get; }
 
     /// <summary>A key for each replica that has a hosted handler, whether it is busy or not.</summary>
-    public Folder Handlers => field ??= new Folder($"{Name}/queue-consumers/handlers/");
+    public KeyFolder Handlers => field ??= new KeyFolder($"{Name}/queue-consumers/handlers/");
 
     /// <summary>A key for each process that waits for an item.</summary>
-    public Folder Waiting => field ??= new Folder($"{Name}/queue-consumers/waiting/");
+    public KeyFolder WaitingProcesses => field ??= new KeyFolder($"{Name}/queue-consumers/waiting/");
 
-    /// <summary>Both <see cref="Handlers"/> and <see cref="Waiting"/>.</summary>
+    /// <summary>Both <see cref="Handlers"/> and <see cref="WaitingProcesses"/>.</summary>
     public KeyRange Consumers => KeyRange.Prefix($"{Name}/queue-consumers/");
 
     /// <summary>The key that exists while the queue is paused.</summary>
-    public KeyRange Paused => field ??= KeyRange.Single($"{Name}/queue-paused");
+    public KeyRange PausedKey => field ??= KeyRange.Single($"{Name}/queue-paused");
 
     /// <summary>The items and the claims. The consumers' keys and the pause key sort between them, so one watch covers all.</summary>
     public KeyRange WatchedRange => KeyRange.Between(Items.All.Start, Claims.All.End!.Value);
@@ -66,7 +66,8 @@ internal sealed class QueueKeys
 
     /// <summary>Removes the ending of a note, which leaves the item's ID.</summary>
     public static string ItemIdOf(string name) =>
-        name.LastIndexOf('.') is > 0 and var dot && name.AsSpan(dot) is DateSuffix or TraceSuffix or UnreadableSuffix && ItemId.IsValid(name[..dot])
+        name.LastIndexOf('.') is > 0 and var dot && name.AsSpan(dot) is DateSuffix or TraceSuffix or UnreadableSuffix
+            && QueueItemId.IsValid(name[..dot])
             ? name[..dot]
             : name;
 
@@ -77,37 +78,37 @@ internal sealed class QueueKeys
     }
 
     /// <summary>Hides an item from all consumers until the delay has passed. This replaces a consumer's claim.</summary>
-    public Operation Delay(string id, DateTimeOffset now, TimeSpan delay) =>
-        Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, now + delay).Write(), new PutOptions { TimeToLive = delay });
+    public Operation DelayOperation(string id, DateTimeOffset now, TimeSpan delay) =>
+        Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, now + delay).Encode(), new PutOptions { TimeToLive = delay });
 
-    public Operation[] EndDelay(string id) => [Claims.Delete(id), Attempts.Delete(id + DateSuffix)];
+    public Operation[] EndDelayOperations(string id) => [Claims.Delete(id), Attempts.Delete(id + DateSuffix)];
 
     /// <summary>Makes an item a dead letter. Its value stays where it is, so this works for an item of any size.</summary>
-    public Operation[] DeadLetter(string id, AttemptRecord record, DateTimeOffset now)
+    public Operation[] DeadLetterOperations(string id, AttemptRecord record, DateTimeOffset now)
     {
-        Operation claim = Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Dead, now).Write());
-        return [claim, Operation.Put(DeadLetters.Key(id), record.Write()), DeleteRecords(id)];
+        Operation claim = Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Dead, now).Encode());
+        return [claim, Operation.Put(DeadLetters.Key(id), record.Encode()), DeleteRecords(id)];
     }
 
     /// <summary>An item's attempt record and notes. The slash is the character after the dot.</summary>
-    public KeyRange Records(string id) => Attempts.Between(id, id + '/');
+    public KeyRange AttemptRecordRange(string id) => Attempts.Between(id, id + '/');
 
-    public Operation DeleteRecords(string id) => Operation.Delete(Records(id));
+    public Operation DeleteRecords(string id) => Operation.Delete(AttemptRecordRange(id));
 
     /// <summary>Deletes every key of an item.</summary>
-    public Operation[] Remove(string id) => [Items.Delete(id), Claims.Delete(id), DeleteRecords(id), DeadLetters.Delete(id)];
+    public Operation[] RemoveOperations(string id) => [Items.Delete(id), Claims.Delete(id), DeleteRecords(id), DeadLetters.Delete(id)];
 
     /// <summary>A key prefix that is followed by item IDs.</summary>
     /// <remarks>Key suffixes are decoded as Latin-1, which preserves the bytes and the order even of the application's own keys.</remarks>
-    internal sealed class Folder(string prefix)
+    internal sealed class KeyFolder(string prefix)
     {
         // Revisions stay below 10^16, so every ID begins with three zeros. Reading only that range skips nearly all of the application's own keys.
-        public const string First = "000";
-        public const string End = "001";
+        public const string FirstId = "000";
+        public const string EndId = "001";
 
         private readonly byte[] _prefix = KeyRange.Bytes(prefix);
 
-        public KeyRange All => Between(First, End);
+        public KeyRange All => Between(FirstId, EndId);
 
         public byte[] Key(string id)
         {
@@ -119,15 +120,15 @@ internal sealed class QueueKeys
 
         /// <summary>Returns the ID in a key, or null if the key is not one that the queue has written to this folder.</summary>
         public string? FindId(ReadOnlySpan<byte> key) =>
-            key.StartsWith(_prefix) && Encoding.Latin1.GetString(key[_prefix.Length..]) is var id && ItemId.IsValid(id) ? id : null;
+            key.StartsWith(_prefix) && Encoding.Latin1.GetString(key[_prefix.Length..]) is var id && QueueItemId.IsValid(id) ? id : null;
 
         public string KeyText(string id) => prefix + id;
 
-        public KeyRange Single(string id) => KeyRange.Single(Key(id));
+        public KeyRange SingleKeyRange(string id) => KeyRange.Single(Key(id));
 
         public KeyRange Between(string from, string to) => KeyRange.Between(Key(from), Key(to));
 
-        public Operation Delete(string id) => Operation.Delete(Single(id));
+        public Operation Delete(string id) => Operation.Delete(SingleKeyRange(id));
 
         public string IdOf(KeyValue pair) => Encoding.Latin1.GetString(pair.Key.Span[_prefix.Length..]);
     }

@@ -6,11 +6,11 @@ namespace RaftKv.Coordination;
 /// <param name="RecordRevision">The revision of its attempt record, or 0 if it has none.</param>
 internal sealed record ReadyItem(string Id, AttemptRecord? Attempts, long RecordRevision = 0)
 {
-    public static Comparer<ReadyItem> Order { get; } =
-        Comparer<ReadyItem>.Create(static (left, right) => string.CompareOrdinal(left.Position, right.Position));
+    public static Comparer<ReadyItem> SortKeyComparer { get; } =
+        Comparer<ReadyItem>.Create(static (left, right) => string.CompareOrdinal(left.SortKey, right.SortKey));
 
     /// <summary>Sorts like an ID. After two failures, an item ranks as if its last attempt had enqueued it, so it cannot block the others.</summary>
-    public string Position { get; } = Attempts?.Count >= 2 ? ItemId.Create(new UInt128((ulong)RecordRevision, 0), due: null) + Id : Id;
+    public string SortKey { get; } = Attempts?.Count >= 2 ? QueueItemId.Create(new UInt128((ulong)RecordRevision, 0), due: null) + Id : Id;
 
     public static ReadyItem NeverDelivered(string id) => new(id, default(AttemptRecord));
 }

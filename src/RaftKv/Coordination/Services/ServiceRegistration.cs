@@ -33,19 +33,19 @@ public sealed class ServiceRegistration : IAsyncDisposable
     private async ValueTask<WaitEntry> RegisterAsync(CancellationToken cancellationToken)
     {
         WaitDeadline noDeadline = new(_time, Timeout.InfiniteTimeSpan);
-        return (await _waitQueue.WaitAsync(WaitRule.Unlimited, _value, _timeToLive, noDeadline, cancellationToken).InPlace()).WaitEntry!;
+        return (await _waitQueue.WaitAsync(AcquisitionRule.Unlimited, _value, _timeToLive, noDeadline, cancellationToken).InPlace()).WaitEntry!;
     }
 
     private async Task KeepRegisteredAsync(WaitEntry entry)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         try
         {
             while (true)
             {
                 await WaitForLossAsync(entry).InPlace();
                 await entry.ReleaseAsync().InPlace();
-                entry = await HoldRules.RetryAsync(() => RegisterAsync(_stopping.Token), _time, _stopping.Token).InPlace();
+                entry = await CoordinationRules.RetryAsync(() => RegisterAsync(_stopping.Token), _time, _stopping.Token).InPlace();
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -62,7 +62,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
     private async ValueTask WaitForLossAsync(WaitEntry entry)
     {
         entry.StartMonitoring();
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(entry.Lease.Ended, _stopping.Token);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(entry.Lease.EndedToken, _stopping.Token);
         TaskCompletionSource ended = new();
         using CancellationTokenRegistration registration = linked.Token.UnsafeRegister(
             static ended => ((TaskCompletionSource)ended!).TrySetResult(), ended);

@@ -7,10 +7,10 @@ public sealed class Services
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly RestoredLeases _restoredLeases;
+    private readonly RestoredLeaseVerifier _restoredLeases;
     private readonly Func<string, WaitQueue> _createWaitQueue;
 
-    internal Services(IKeyValueStore store, TimeProvider time, RestoredLeases restoredLeases, Func<string, WaitQueue> waitQueue) =>
+    internal Services(IKeyValueStore store, TimeProvider time, RestoredLeaseVerifier restoredLeases, Func<string, WaitQueue> waitQueue) =>
         (_store, _time, _restoredLeases, _createWaitQueue) = (store, time, restoredLeases, waitQueue);
 
     /// <summary>Registers an instance of a service. It stays registered until the result is disposed or its lease expires.</summary>
@@ -25,7 +25,7 @@ public sealed class Services
         string name, ReadOnlyMemory<byte> value, HoldOptions? options = null, CancellationToken cancellationToken = default)
     {
         HoldOptions holdOptions = options ?? HoldOptions.Default;
-        HoldRules.Check(holdOptions);
+        CoordinationRules.ValidateOptions(holdOptions);
         ServiceRegistration registration = new(WaitQueueOf(name), value.ToArray(), holdOptions.TimeToLive, _time);
         await registration.StartAsync(cancellationToken).InPlace();
         return registration;
@@ -49,7 +49,7 @@ public sealed class Services
     {
         WaitDeadline noDeadline = new(_time, Timeout.InfiniteTimeSpan);
         WaitQueue waitQueue = WaitQueueOf(name);
-        return (await waitQueue.WaitAsync(WaitRule.Unlimited, value, HoldOptions.Default.TimeToLive, noDeadline, cancellationToken).InPlace())
+        return (await waitQueue.WaitAsync(AcquisitionRule.Unlimited, value, HoldOptions.Default.TimeToLive, noDeadline, cancellationToken).InPlace())
             .WaitEntry!;
     }
 
@@ -59,10 +59,10 @@ public sealed class Services
     {
         while (true)
         {
-            (IReadOnlyList<ServiceInstance> instances, long revision) = await HoldRules.RetryAsync(
+            (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryAsync(
                 () => ReadAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
             yield return instances;
-            await ChangeWait.NextAsync(_store, waitQueue.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            await KeyChangeWaiter.WaitForChangeAsync(_store, waitQueue.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -23,7 +23,7 @@ public sealed class PrefixSnapshot<T>
     public IReadOnlyDictionary<string, Exception> Unreadable => _unreadable;
 
     /// <summary>The revision at which items changed last, as far as the view has seen.</summary>
-    internal long ChangedAt { get; private init; }
+    internal long LastChangeRevision { get; private init; }
 
     internal static PrefixSnapshot<T> Apply(
         PrefixSnapshot<T>? previous, IEnumerable<(string Name, KeyValue? Pair)> changes, long revision, JsonTypeInfo<T> type)
@@ -31,13 +31,13 @@ public sealed class PrefixSnapshot<T>
         ImmutableSortedDictionary<string, T> items = previous?._items ?? ImmutableSortedDictionary.Create<string, T>(StringComparer.Ordinal);
         ImmutableSortedDictionary<string, Exception> unreadable =
             previous?._unreadable ?? ImmutableSortedDictionary.Create<string, Exception>(StringComparer.Ordinal);
-        long changedAt = previous?.ChangedAt ?? revision;
+        long lastChangeRevision = previous?.LastChangeRevision ?? revision;
         foreach ((string name, KeyValue? pair) in changes)
         {
-            (items, unreadable, changedAt) = (items.Remove(name), unreadable.Remove(name), revision);
+            (items, unreadable, lastChangeRevision) = (items.Remove(name), unreadable.Remove(name), revision);
             try
             {
-                if (pair is not null && JsonValues.Read(pair, type) is { } value)
+                if (pair is not null && JsonValueDeserializer.Read(pair, type) is { } value)
                     items = items.Add(name, value);
             }
             catch (Exception error)
@@ -46,6 +46,6 @@ public sealed class PrefixSnapshot<T>
                 unreadable = unreadable.Add(name, error);
             }
         }
-        return new PrefixSnapshot<T>(items, unreadable) { Revision = revision, ChangedAt = changedAt };
+        return new PrefixSnapshot<T>(items, unreadable) { Revision = revision, LastChangeRevision = lastChangeRevision };
     }
 }

@@ -8,26 +8,26 @@ namespace RaftKv.Coordination;
 /// </summary>
 public sealed class PrefixView<T> : IAsyncDisposable
 {
-    private readonly RangeFollower<PrefixSnapshot<T>> _follower;
+    private readonly WatchedRangeCache<PrefixSnapshot<T>> _rangeCache;
 
-    internal PrefixView(RangeFollower<PrefixSnapshot<T>> follower) => _follower = follower;
+    internal PrefixView(WatchedRangeCache<PrefixSnapshot<T>> rangeCache) => _rangeCache = rangeCache;
 
     /// <summary>The latest values, all from the same revision.</summary>
     /// <exception cref="RaftKvException">The watch failed permanently, so the view can no longer be updated.</exception>
     /// <exception cref="ObjectDisposedException">The view or its store was closed.</exception>
-    public PrefixSnapshot<T> Current => _follower.EndReason is { } ended ? throw ended : _follower.Current;
+    public PrefixSnapshot<T> Current => _rangeCache.EndReason is { } endReason ? throw endReason : _rangeCache.Current;
 
     /// <summary>Yields the current values, and then the values after each change. Changes in quick succession may be combined.</summary>
     /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
     /// <inheritdoc cref="Current" path="/exception"/>
     public async IAsyncEnumerable<PrefixSnapshot<T>> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        long last = -1;
-        await foreach (PrefixSnapshot<T> snapshot in _follower.FollowAsync(cancellationToken).ConfigureAwait(false))
+        long lastChangeRevision = -1;
+        await foreach (PrefixSnapshot<T> snapshot in _rangeCache.FollowAsync(cancellationToken).ConfigureAwait(false))
         {
-            if (snapshot.ChangedAt != last)
+            if (snapshot.LastChangeRevision != lastChangeRevision)
                 yield return snapshot;
-            last = snapshot.ChangedAt;
+            lastChangeRevision = snapshot.LastChangeRevision;
         }
     }
 
@@ -38,8 +38,8 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="Current" path="/exception"/>
     public async Task<PrefixSnapshot<T>> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
-        await _follower.FollowAsync(cancellationToken).FirstAsync(snapshot => snapshot.Revision >= revision, cancellationToken).InPlace();
+        await _rangeCache.FollowAsync(cancellationToken).FirstAsync(snapshot => snapshot.Revision >= revision, cancellationToken).InPlace();
 
     /// <summary>Stops updating the view.</summary>
-    public ValueTask DisposeAsync() => _follower.StopAsync();
+    public ValueTask DisposeAsync() => _rangeCache.StopAsync();
 }

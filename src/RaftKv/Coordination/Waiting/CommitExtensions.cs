@@ -9,10 +9,10 @@ internal static class CommitExtensions
     /// <returns>The result, or null if the transaction succeeded but its response was lost.</returns>
     public static ValueTask<TransactionResult?> TryCommitAsync(
         this IKeyValueStore store, Transaction transaction, CancellationToken cancellationToken = default) =>
-        UnlessResponseLostAsync(store.TransactAsync(transaction, cancellationToken));
+        NullIfResponseLostAsync(store.TransactAsync(transaction, cancellationToken));
 
     /// <inheritdoc cref="TryCommitAsync"/>
-    public static async ValueTask<TransactionResult?> UnlessResponseLostAsync(ValueTask<TransactionResult> pendingResult)
+    public static async ValueTask<TransactionResult?> NullIfResponseLostAsync(ValueTask<TransactionResult> pendingResult)
     {
         try
         {

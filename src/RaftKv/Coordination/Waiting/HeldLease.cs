@@ -8,26 +8,26 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 {
     private readonly CancellationTokenSource _ended = new();
     private readonly CancellationTokenSource _lost = new();
-    private long _sentAt = sentAt;
+    private long _renewalSentAt = sentAt;
 
     public long Id => id;
 
     public TimeSpan TimeToLive => timeToLive;
 
     /// <summary>When the last successful grant or keep-alive was sent. The leader counts the time to live from a later moment.</summary>
-    public long SentAt => Volatile.Read(ref _sentAt);
+    public long RenewalSentAt => Volatile.Read(ref _renewalSentAt);
 
     /// <summary>Whether a keep-alive is in flight.</summary>
     public bool IsRenewing { get; set; }
 
     /// <summary>Monitors the holder's key. Null while the holder is still waiting.</summary>
-    public KeyMonitor? Monitor { get; set; }
+    public KeyLossMonitor? Monitor { get; set; }
 
     /// <summary>Canceled when the hold ends, for waits inside the library. Callbacks run inline.</summary>
-    public CancellationToken Ended => _ended.Token;
+    public CancellationToken EndedToken => _ended.Token;
 
     /// <summary>Canceled when the hold ends, for the holder. The token changes immediately, and callbacks run on the thread pool.</summary>
-    public CancellationToken Lost => _lost.Token;
+    public CancellationToken LostToken => _lost.Token;
 
     /// <summary>
     /// Whether the lease cannot have expired yet. A tenth of the time to live is reserved for clock drift and for notifying the holder.
@@ -37,9 +37,9 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     /// <summary>Whether a keep-alive is due. This leaves time for two more calls to fail before the lease is lost.</summary>
     public bool IsRenewalDue => !IsRenewing && Age >= timeToLive / 4;
 
-    private TimeSpan Age => time.GetElapsedTime(SentAt);
+    private TimeSpan Age => time.GetElapsedTime(RenewalSentAt);
 
-    public void Renew(long renewalSentAt) => Volatile.Write(ref _sentAt, Math.Max(renewalSentAt, _sentAt));
+    public void RecordRenewal(long renewalSentAt) => Volatile.Write(ref _renewalSentAt, Math.Max(renewalSentAt, _renewalSentAt));
 
     /// <summary>Notifies the holder that the hold has ended.</summary>
     public void NotifyEnded()

@@ -14,7 +14,7 @@ namespace RaftKv.Coordination;
 /// </param>
 internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimeProvider? customLeaseTime = null)
 {
-    private const int IdleMax = 64;
+    private const int IdleLeasesMax = 64;
 
     private static readonly TimeSpan CheckIntervalMax = TimeSpan.FromMilliseconds(250);
 
@@ -46,17 +46,17 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     }
 
     /// <summary>The IDs of the leases that this process holds, up to a maximum count.</summary>
-    public long[] ListHeld(int countMax)
+    public long[] ListHeldLeaseIds(int countMax)
     {
         lock (_lock)
             return [.. _held.Take(countMax).Select(static lease => lease.Id)];
     }
 
     /// <summary>Starts to monitor the key that is attached to a lease.</summary>
-    public void Monitor(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isIntact, Action lose)
+    public void Monitor(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost)
     {
         lock (_lock)
-            lease.Monitor = new KeyMonitor(store, time, key, isIntact, lose, lease.Ended);
+            lease.Monitor = new KeyLossMonitor(store, time, key, isStillOwned, onLost, lease.EndedToken);
     }
 
     /// <summary>Stops renewing a lease, and notifies its holder.</summary>
@@ -73,9 +73,9 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         lock (_lock)
         {
             _held.Remove(lease);
-            if (_idle.Count < IdleMax)
+            if (_idle.Count < IdleLeasesMax)
             {
-                _idle.Add((lease.Id, lease.TimeToLive, lease.SentAt));
+                _idle.Add((lease.Id, lease.TimeToLive, lease.RenewalSentAt));
                 return;
             }
         }
@@ -154,7 +154,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     {
         List<HeldLease> lost = [];
         List<HeldLease> due = [];
-        List<KeyMonitor> monitors = [];
+        List<KeyLossMonitor> monitors = [];
         lock (_lock)
         {
             foreach (HeldLease lease in _held)
@@ -177,29 +177,29 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
             lease.NotifyEnded();
         foreach (HeldLease lease in due)
             _ = KeepAliveAsync(lease);
-        foreach (KeyMonitor monitor in monitors)
+        foreach (KeyLossMonitor monitor in monitors)
             monitor.Watch();
     }
 
     private async Task KeepAliveAsync(HeldLease lease)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         long sentAt = _leaseTime.GetTimestamp();
         bool hasEnded = false;
-        KeyMonitor? monitor = null;
+        KeyLossMonitor? monitor = null;
         try
         {
             await store.Leases.KeepAliveAsync(lease.Id).InPlace();
             lock (_lock)
             {
-                lease.Renew(sentAt);
+                lease.RecordRenewal(sentAt);
                 monitor = lease.Monitor;
             }
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             // Other failures are retried until the lease runs out.
-            hasEnded = HoldRules.IsPermanentFailure(failure);
+            hasEnded = CoordinationRules.IsPermanentFailure(failure);
         }
         lock (_lock)
         {

@@ -13,7 +13,7 @@ internal static class StoreEnvironment
     private const int DecoratorsMax = 100;
 
     /// <summary>Returns the store behind all decorators. Requests must not be sent to it, because they would bypass the decorators.</summary>
-    public static IKeyValueStore Innermost(IKeyValueStore store)
+    public static IKeyValueStore UnwrapDecorators(IKeyValueStore store)
     {
         for (int depth = 0; store is IKeyValueStoreDecorator { InnerStore: { } inner }; depth++)
         {
@@ -26,18 +26,18 @@ internal static class StoreEnvironment
     }
 
     /// <summary>The member in this process that serves the store's requests, or null if the store is remote.</summary>
-    public static KeyValueStore? MemberOf(IKeyValueStore store) => Innermost(store) as KeyValueStore;
+    public static KeyValueStore? EmbeddedStoreOf(IKeyValueStore store) => UnwrapDecorators(store) as KeyValueStore;
 
     /// <summary>Whether a member in this process serves the store's requests.</summary>
-    public static bool IsEmbedded(IKeyValueStore store) => MemberOf(store) is not null;
+    public static bool IsEmbedded(IKeyValueStore store) => EmbeddedStoreOf(store) is not null;
 
     /// <summary>The clock that times holds. It continues while the machine is suspended.</summary>
-    public static TimeProvider TimeOf(IKeyValueStore store) =>
-        MemberOf(store)?.Time ?? (Innermost(store) as IRemoteStore)?.Time ?? ContinuousClock.Instance;
+    public static TimeProvider TimeProviderOf(IKeyValueStore store) =>
+        EmbeddedStoreOf(store)?.Time ?? (UnwrapDecorators(store) as IRemoteStore)?.Time ?? ContinuousClock.Instance;
 
     /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
-    public static TimeProvider? CustomLeaseTimeOf(IKeyValueStore store) => MemberOf(store)?.CustomLeaseTime;
+    public static TimeProvider? CustomLeaseClockOf(IKeyValueStore store) => EmbeddedStoreOf(store)?.CustomLeaseTime;
 
     /// <summary>Generates a random number for use as a unique ID.</summary>
-    public static long NextRandom(IKeyValueStore store) => MemberOf(store)?.NextRandom() ?? Scheduler.Of(TimeOf(store)).NextRandom();
+    public static long NextRandom(IKeyValueStore store) => EmbeddedStoreOf(store)?.NextRandom() ?? Scheduler.Of(TimeProviderOf(store)).NextRandom();
 }

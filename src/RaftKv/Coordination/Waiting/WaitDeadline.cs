@@ -4,7 +4,7 @@ namespace RaftKv.Coordination;
 internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
 {
     // Timers do not support much longer delays.
-    private static readonly TimeSpan TimerMax = TimeSpan.FromDays(1);
+    private static readonly TimeSpan TimerDelayMax = TimeSpan.FromDays(1);
 
     private readonly long _start = time.GetTimestamp();
 
@@ -12,18 +12,20 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
 
     public bool IsExpired => Remaining <= TimeSpan.Zero;
 
-    public TimeSpan Remaining => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerMax : timeout - time.GetElapsedTime(_start);
+    public TimeSpan Remaining => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerDelayMax : timeout - time.GetElapsedTime(_start);
 
-    /// <summary>Like <see cref="ChangeWait.NextAsync"/>, but also returns at the deadline. The caller must check its condition.</summary>
+    /// <summary>
+    /// Like <see cref="KeyChangeWaiter.WaitForChangeAsync"/>, but also returns at the deadline. The caller must check its condition.
+    /// </summary>
     public ValueTask WaitForChangeAsync(
         IKeyValueStore store, KeyRange keys, long afterRevision, bool onlyDeletes, CancellationToken cancellationToken) =>
-        WaitAsync(cancel => ChangeWait.NextAsync(store, keys, afterRevision, onlyDeletes, cancel), cancellationToken);
+        WaitAsync(token => KeyChangeWaiter.WaitForChangeAsync(store, keys, afterRevision, onlyDeletes, token), cancellationToken);
 
     /// <summary>Waits until an entry of this process has left its wait queue, or until the deadline.</summary>
     /// <returns>The waiter that may proceed without reading the wait queue, or null.</returns>
     public async ValueTask<WaitEntry?> WaitForReleaseAsync(WaitEntry entry, CancellationToken cancellationToken)
     {
-        await WaitAsync(cancel => new ValueTask(entry.Released.WaitAsync(cancel)), cancellationToken).InPlace();
+        await WaitAsync(token => new ValueTask(entry.Released.WaitAsync(token)), cancellationToken).InPlace();
         return entry.Released.IsCompleted ? await entry.Released.InPlace() : null;
     }
 
@@ -33,7 +35,7 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
         TimeSpan remaining = Remaining;
         if (remaining <= TimeSpan.Zero)
             return;
-        using CancellationTokenSource timeoutSource = new(remaining < TimerMax ? remaining : TimerMax, time);
+        using CancellationTokenSource timeoutSource = new(remaining < TimerDelayMax ? remaining : TimerDelayMax, time);
         using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeoutSource.Token);
         try
         {

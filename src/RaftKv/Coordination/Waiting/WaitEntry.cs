@@ -6,7 +6,7 @@ namespace RaftKv.Coordination;
 internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLease lease, byte[] key, long revision)
 {
     private readonly TaskCompletionSource<WaitEntry?> _released = new();
-    private LocalWaiters? _localWaiters;
+    private LocalWaiterRegistry? _localWaiters;
     private int _isReleased;
     private volatile bool _isLost;
 
@@ -20,7 +20,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     public long Revision => revision;
 
     /// <summary>Whether the hold can be relied on now.</summary>
-    public bool IsHeld => !lease.Lost.IsCancellationRequested && lease.IsAlive;
+    public bool IsHeld => !lease.LostToken.IsCancellationRequested && lease.IsAlive;
 
     /// <summary>Whether this is an exclusive holder, which means that all older keys are gone.</summary>
     public bool IsExclusiveHolder { get; set; }
@@ -53,12 +53,12 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     }
 
     /// <summary>Registers the entry, so that other callers in this process can wait for it.</summary>
-    public void Register(LocalWaiters localWaiters)
+    public void Register(LocalWaiterRegistry localWaiters)
     {
         _localWaiters = localWaiters;
         localWaiters.Add(this);
         // If the hold ends without a release, wake the local waiters. During a release, they are woken after the key is deleted.
-        lease.Ended.UnsafeRegister(
+        lease.EndedToken.UnsafeRegister(
             static entry =>
             {
                 if (Volatile.Read(ref ((WaitEntry)entry!)._isReleased) == 0)
@@ -108,7 +108,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         // The conditions keep a delayed deletion from removing a later hold's key with the same lease, or application data under this key.
         Transaction delete = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
         if (!IsExclusiveHolder || Successor is not { } next)
-            return (await (needsOutcome ? TryDeleteAsync(delete) : DeleteBlindAsync(delete)).InPlace(), null);
+            return (await (needsOutcome ? TryDeleteAsync(delete) : DeleteWithoutResultAsync(delete)).InPlace(), null);
 
         // An exclusive holder has no older keys, so its successor acquires the hold, unless the successor has lost its own key. Checking that in the
         // same transaction saves a read. See HandoverTests.
@@ -123,7 +123,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
 
     // Waits only for the commit, not for the result. The key is then gone for the next waiter, whether or not it still existed. If the key was
     // already gone, the lease has expired too, and the lease's next user detects that.
-    private async ValueTask<bool> DeleteBlindAsync(Transaction delete)
+    private async ValueTask<bool> DeleteWithoutResultAsync(Transaction delete)
     {
         // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
         if (store is not KeyValueStore member)

@@ -12,12 +12,13 @@ namespace RaftKv.Coordination;
 /// <param name="localWaiters">The wait queue keys of this process.</param>
 /// <param name="admission">Limits the waiters of this process.</param>
 /// <param name="name">The primitive's name.</param>
-internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWaiters localWaiters, WaiterAdmission admission, string name)
+internal sealed class WaitQueue(
+    IKeyValueStore store, LeasePool leases, LocalWaiterRegistry localWaiters, WaiterConcurrencyLimiter admission, string name)
 {
     // The largest page that is read with values, which saves a second read from etcd 3.7. Larger pages omit values, because the application's own
     // values may be large.
-    private const int PageWithValuesMax = 4;
-    private const int PageGrowth = 4;
+    private const int PageSizeWithValuesMax = 4;
+    private const int PageGrowthFactor = 4;
 
     private readonly byte[] _prefix = KeyRange.Bytes(name + "/");
 
@@ -35,13 +36,13 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     public KeyRange Keys => KeyRange.Prefix(_prefix);
 
     /// <summary>Whether a pair of <see cref="Keys"/> that was read with its value belongs to this wait queue.</summary>
-    public bool IsContender(KeyValue pair) => IsDirectlyBelow(pair) && ContenderKey.Matches(pair);
+    public bool IsContender(KeyValue pair) => IsDirectChildKey(pair) && LockKeyMatcher.Matches(pair);
 
     /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
     public async ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult found, CancellationToken cancellationToken)
     {
         if (StoreEnvironment.IsEmbedded(store) || found.Items.Any(static pair => pair.Lease != 0)
-            || !found.Items.Any(pair => IsDirectlyBelow(pair) && ContenderKey.CouldMatch(pair)))
+            || !found.Items.Any(pair => IsDirectChildKey(pair) && LockKeyMatcher.CouldMatch(pair)))
         {
             return [.. found.Items.Where(IsContender)];
         }
@@ -61,12 +62,12 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
     /// <returns>The caller's entry, or null after the timeout; and whether a caller of this process was blocking it then.</returns>
     public async ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
-        WaitRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
+        AcquisitionRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         // Callers that never wait use a separate admission queue, so that waiters for the same name cannot block them.
-        using WaiterAdmission.Ticket ticket = admission.Enqueue(
-            rule == WaitRule.Unlimited ? name + "/" : name, isExclusive: rule == WaitRule.Exclusive);
+        using WaiterConcurrencyLimiter.Ticket ticket = admission.Enqueue(
+            rule == AcquisitionRule.Unlimited ? name + "/" : name, isExclusive: rule == AcquisitionRule.Exclusive);
         if (!await ticket.WaitAsync(deadline, cancellationToken).InPlace())
             return (null, true);
         try
@@ -81,22 +82,22 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     }
 
     /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
-    public async ValueTask<bool> IsFreeAsync(WaitRule rule, CancellationToken cancellationToken)
+    public async ValueTask<bool> IsFreeAsync(AcquisitionRule rule, CancellationToken cancellationToken)
     {
-        (List<KeyValue>? contenders, _) = await ReadOlderAsync(rule, ownEntry: null, isLocal: true, cancellationToken).InPlace();
+        (List<KeyValue>? contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, isLocal: true, cancellationToken).InPlace();
         if (rule.ChangeToAwait(Keys, contenders!) is null)
             return true;
         // Confirm with a linearizable read, because this member may not have applied the holder's release yet.
-        (contenders, _) = await ReadOlderAsync(rule, ownEntry: null, isLocal: false, cancellationToken).InPlace();
+        (contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, isLocal: false, cancellationToken).InPlace();
         return rule.ChangeToAwait(Keys, contenders!) is null;
     }
 
     /// <summary>The oldest key of the queue with its value, or null if the queue is empty; and the revision of the read.</summary>
     public async ValueTask<(KeyValue? First, long Revision)> FirstAsync(CancellationToken cancellationToken)
     {
-        for (int limit = 1; ; limit = Grow(limit))
+        for (int limit = 1; ; limit = NextPageSize(limit))
         {
-            RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, Limit = limit, KeysOnly = limit > PageWithValuesMax };
+            RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, Limit = limit, KeysOnly = limit > PageSizeWithValuesMax };
             RangeResult found = await store.RangeAsync(Keys, oldestFirst, cancellationToken).InPlace();
             if (await SelectContendersAsync(found, oldestFirst, cancellationToken).InPlace() is not [var first, ..])
             {
@@ -111,12 +112,12 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         }
     }
 
-    private static int Grow(int limit) => (int)Math.Min(int.MaxValue, (long)limit * PageGrowth);
+    private static int NextPageSize(int limit) => (int)Math.Min(int.MaxValue, (long)limit * PageGrowthFactor);
 
-    private bool IsDirectlyBelow(KeyValue pair) => !pair.Key.Span[_prefix.Length..].Contains((byte)'/');
+    private bool IsDirectChildKey(KeyValue pair) => !pair.Key.Span[_prefix.Length..].Contains((byte)'/');
 
-    private ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult found, RangeOptions read, CancellationToken cancellationToken) =>
-        read.KeysOnly ? SelectContendersAsync(found, cancellationToken) : new([.. found.Items.Where(IsContender)]);
+    private ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult found, RangeOptions readOptions, CancellationToken cancellationToken) =>
+        readOptions.KeysOnly ? SelectContendersAsync(found, cancellationToken) : new([.. found.Items.Where(IsContender)]);
 
     private async ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitInStoreAsync(
         Waiter waiter, TimeSpan timeToLive, CancellationToken cancellationToken)
@@ -134,7 +135,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
                 isHeld = result == WaitResult.Acquired && entry!.IsHeld;
                 if (isHeld)
                 {
-                    entry!.IsExclusiveHolder = waiter.Rule == WaitRule.Exclusive;
+                    entry!.IsExclusiveHolder = waiter.Rule == AcquisitionRule.Exclusive;
                     return (entry, false);
                 }
             }
@@ -150,7 +151,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     private async ValueTask<(WaitResult Result, WaitEntry? WaitEntry, KeyValue? Blocker)> EnterAndWaitAsync(
         HeldLease lease, Waiter waiter, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Ended);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.EndedToken);
         try
         {
             (WaitEntry? entry, long count) = await EnterAsync(lease, waiter, linked.Token).InPlace();
@@ -159,7 +160,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             waiter.Ticket.MarkEntered();
             (WaitResult result, KeyValue? blocker) = waiter.Rule.AdmitsImmediately(count)
                 ? (WaitResult.Acquired, null)
-                : await WaitForOlderAsync(entry, waiter, linked.Token).InPlace();
+                : await WaitForPredecessorsAsync(entry, waiter, linked.Token).InPlace();
             return (result, entry, blocker);
         }
         catch (RaftKvException expired) when (expired.Error == RaftKvError.LeaseNotFound)
@@ -191,22 +192,22 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         return (entry, ((RangeResult)entered.Results[1]).Count);
     }
 
-    private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForOlderAsync(
+    private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForPredecessorsAsync(
         WaitEntry entry, Waiter waiter, CancellationToken cancellationToken)
     {
-        (WaitRule rule, _, WaitDeadline deadline, WaiterAdmission.Ticket ticket) = waiter;
+        (AcquisitionRule rule, _, WaitDeadline deadline, WaiterConcurrencyLimiter.Ticket ticket) = waiter;
         long seenRevision = entry.Revision;
         while (true)
         {
             // Older keys can be deleted but never added. A stale read is therefore safe, provided that it includes the caller's own key.
-            (List<KeyValue>? older, long revision) = await ReadOlderAsync(rule, entry, isLocal: true, cancellationToken).InPlace();
+            (List<KeyValue>? predecessors, long revision) = await ReadPredecessorsAsync(rule, entry, isLocal: true, cancellationToken).InPlace();
             if (revision < seenRevision)
-                (older, revision) = await ReadOlderAsync(rule, entry, isLocal: false, cancellationToken).InPlace();
-            if (older is null)
+                (predecessors, revision) = await ReadPredecessorsAsync(rule, entry, isLocal: false, cancellationToken).InPlace();
+            if (predecessors is null)
                 return (WaitResult.Lost, null);
-            if (rule.ChangeToAwait(Keys, older) is not { } awaited)
+            if (rule.ChangeToAwait(Keys, predecessors) is not { } awaited)
             {
-                bool isIntact = !rule.MustSignal || await SignalAsync(entry, cancellationToken).InPlace();
+                bool isIntact = !rule.MustSignalSuccessor || await SignalSuccessorAsync(entry, cancellationToken).InPlace();
                 return (isIntact ? WaitResult.Acquired : WaitResult.Lost, null);
             }
             ticket.MarkBlocked();
@@ -226,10 +227,10 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
 
     // Reads the keys older than the caller's key, newest first, and only as many as the rule needs. If the caller has no entry, it reads from the
     // newest key. The list is null if the caller's key is not in the queue.
-    private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadOlderAsync(
-        WaitRule rule, WaitEntry? ownEntry, bool isLocal, CancellationToken cancellationToken)
+    private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadPredecessorsAsync(
+        AcquisitionRule rule, WaitEntry? ownEntry, bool isLocal, CancellationToken cancellationToken)
     {
-        for (int limit = (int)Math.Min(int.MaxValue, rule.PageSize + 1L); ; limit = Grow(limit))
+        for (int limit = (int)Math.Min(int.MaxValue, rule.PageSize + 1L); ; limit = NextPageSize(limit))
         {
             RangeOptions newestFirst = new()
             {
@@ -237,29 +238,29 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
                 Descending = true,
                 CreateRevisionMax = ownEntry?.Revision ?? 0,
                 Limit = limit,
-                KeysOnly = !rule.ReadsValues && limit > PageWithValuesMax,
+                KeysOnly = !rule.ReadsValues && limit > PageSizeWithValuesMax,
                 Serializable = isLocal,
             };
             RangeResult found = rule.KeyPrefix.Length == 0
                 ? await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace()
                 : await ReadOutsidePrefixAsync(rule.KeyPrefix, ownEntry, newestFirst, cancellationToken).InPlace();
-            List<KeyValue> older = await SelectContendersAsync(found, newestFirst, cancellationToken).InPlace();
-            if (ownEntry is not null && older.RemoveAll(pair => pair.CreateRevision == ownEntry.Revision) == 0)
+            List<KeyValue> predecessors = await SelectContendersAsync(found, newestFirst, cancellationToken).InPlace();
+            if (ownEntry is not null && predecessors.RemoveAll(pair => pair.CreateRevision == ownEntry.Revision) == 0)
                 return (null, found.Revision);
-            if (!found.More || rule.CanDecide(older))
-                return (older, found.Revision);
+            if (!found.More || rule.HasEnoughPredecessors(predecessors))
+                return (predecessors, found.Revision);
         }
     }
 
     // Reads a page from each side of a prefix, and the caller's own key, at one revision.
     private async ValueTask<RangeResult> ReadOutsidePrefixAsync(
-        string prefix, WaitEntry? ownEntry, RangeOptions page, CancellationToken cancellationToken)
+        string prefix, WaitEntry? ownEntry, RangeOptions pageOptions, CancellationToken cancellationToken)
     {
         KeyRange skipped = KeyRange.Prefix($"{name}/{prefix}");
         List<KeyRange> ranges = [KeyRange.Between(skipped.End!.Value, Keys.End!.Value), KeyRange.Between(_prefix, skipped.Start)];
         if (ownEntry is not null)
             ranges.Add(KeyRange.Single(ownEntry.Key));
-        Transaction read = Transaction.Always([.. ranges.Select(range => Operation.Range(range, page))]);
+        Transaction read = Transaction.Always([.. ranges.Select(range => Operation.Range(range, pageOptions))]);
         TransactionResult result = await store.TransactAsync(read, cancellationToken).InPlace();
         RangeResult[] pages = [.. result.Results.Cast<RangeResult>()];
         return new RangeResult
@@ -271,12 +272,12 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         };
     }
 
-    private async ValueTask<bool> SignalAsync(WaitEntry entry, CancellationToken cancellationToken)
+    private async ValueTask<bool> SignalSuccessorAsync(WaitEntry entry, CancellationToken cancellationToken)
     {
         PutOptions keepValue = new() { Lease = entry.Lease.Id, KeepsValue = true };
         Transaction signal = Transaction.When(entry.Guard, entry.LeaseGuard).Then(Operation.Put(entry.Key, default, keepValue));
         return await store.TryCommitAsync(signal, cancellationToken).InPlace() is null or { Succeeded: true };
     }
 
-    private sealed record Waiter(WaitRule Rule, ReadOnlyMemory<byte> Value, WaitDeadline WaitDeadline, WaiterAdmission.Ticket Ticket);
+    private sealed record Waiter(AcquisitionRule Rule, ReadOnlyMemory<byte> Value, WaitDeadline WaitDeadline, WaiterConcurrencyLimiter.Ticket Ticket);
 }

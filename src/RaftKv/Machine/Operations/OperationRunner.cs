@@ -24,11 +24,11 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     public long ResponseBytesLeft { get; set; } = long.MaxValue;
 
     /// <summary>Runs a read-only transaction on a snapshot.</summary>
-    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long responseBytesMax, CreationIndex? index = null)
+    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long responseBytesMax, CreateRevisionIndex? index = null)
     {
         OperationRunner runner = new(new SnapshotView(snapshot, index), writer: null) { _readBytesLeft = responseBytesMax };
         StoreResult result = runner.Run(Operation.Nested(transaction));
-        return runner._readBytesLeft < 0 ? runner.Refuse(StoreStatus.AnswerTooLarge, 0) : result;
+        return runner._readBytesLeft < 0 ? runner.Refuse(StoreCommandStatus.AnswerTooLarge, 0) : result;
     }
 
     /// <summary>Runs an operation from the log.</summary>
@@ -40,17 +40,17 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     /// <param name="hasSession">Whether a session keeps the response if it is small. Every member must then build it.</param>
     public StoreResult Run(Operation operation, int format, bool isAwaited, bool hasSession = false)
     {
-        BranchPath path = BranchPath.Of(operation, view);
+        TransactionBranchPath path = TransactionBranchPath.Of(operation, view);
         if (Validate(operation, path) is { } refusal)
             return refusal;
         bool enforcesLimit = format >= MachineFormat.Second;
-        // A single pair cannot exceed ResponseSize.BytesMax, which is twice the largest request. Measure it only if a response is built.
-        bool isMeasured = ResponseSize.PairsMax(operation) > (hasSession || isAwaited ? 0 : 1) && (enforcesLimit || isAwaited);
-        long size = isMeasured ? ResponseSize.Of(operation, path.Rewind(), view) : 0;
-        bool isTooLarge = size > ResponseSize.BytesMax;
+        // A single pair cannot exceed ResponseSizeCalculator.BytesMax, which is twice the largest request. Measure it only if a response is built.
+        bool needsResponseSize = ResponseSizeCalculator.PairsMax(operation) > (hasSession || isAwaited ? 0 : 1) && (enforcesLimit || isAwaited);
+        long size = needsResponseSize ? ResponseSizeCalculator.Compute(operation, path.Rewind(), view) : 0;
+        bool isTooLarge = size > ResponseSizeCalculator.BytesMax;
         bool isLarge = size > SessionSlot.ResponseBytesMax;
         if (isTooLarge && enforcesLimit)
-            return Refuse(StoreStatus.AnswerTooLarge, 0);
+            return Refuse(StoreCommandStatus.AnswerTooLarge, 0);
         if (isAwaited && isLarge && !isTooLarge)
         {
             isTooLarge = ResponseBytesLeft <= 0;
@@ -59,24 +59,25 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         if ((isAwaited || (hasSession && !isLarge)) && !isTooLarge)
             return Success(Execute(operation, path.Rewind()), isLarge: isLarge);
         long revisionBefore = view.Revision;
-        Write(operation, path.Rewind());
+        ExecuteWritesOnly(operation, path.Rewind());
         if (!isTooLarge)
             return Success(null, isLarge: isLarge);
         WriteEffect effect = EffectSince(revisionBefore);
 
         // Reject the operation outright: it changed nothing, and its response would be too large on every retry.
-        if (effect == WriteEffect.Unchanged && size > ResponseSize.BytesMax)
-            return Refuse(StoreStatus.AnswerTooLarge, 0);
-        return Success(null, StoreStatus.AppliedUnanswered, (long)effect, isLarge);
+        if (effect == WriteEffect.Unchanged && size > ResponseSizeCalculator.BytesMax)
+            return Refuse(StoreCommandStatus.AnswerTooLarge, 0);
+        return Success(null, StoreCommandStatus.AppliedUnanswered, (long)effect, isLarge);
     }
 
     /// <summary>What has happened to the keys since the store was at a revision.</summary>
     public WriteEffect EffectSince(long revision) => view.Revision == revision ? WriteEffect.Unchanged : WriteEffect.Changed;
 
-    public StoreResult Success(OperationResult? operation, StoreStatus status = StoreStatus.Applied, long number = 0, bool isLarge = false) => new()
+    public StoreResult Success(
+        OperationResult? operation, StoreCommandStatus status = StoreCommandStatus.Applied, long number = 0, bool isLarge = false) => new()
     {
-        IsLarge = isLarge,
-        Number = number,
+        IsTooLargeForSession = isLarge,
+        NumericResult = number,
         Status = status,
         Revision = view.Revision,
         CompactedRevision = view.CompactedRevision,
@@ -86,13 +87,13 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     /// <summary>The result of a plain put that has just been applied.</summary>
     public StoreResult Put() => new()
     {
-        Status = StoreStatus.Applied,
+        Status = StoreCommandStatus.Applied,
         Revision = view.Revision,
         CompactedRevision = view.CompactedRevision,
         IsPlainPut = true,
     };
 
-    public StoreResult Refuse(StoreStatus status, long requested) => new()
+    public StoreResult Refuse(StoreCommandStatus status, long requested) => new()
     {
         Status = status,
         Revision = view.Revision,
@@ -102,25 +103,26 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
 
     private StoreResult Run(Operation operation)
     {
-        BranchPath path = BranchPath.Of(operation, view);
+        TransactionBranchPath path = TransactionBranchPath.Of(operation, view);
         if (Validate(operation, path) is { } refusal)
             return refusal;
         return Success(Execute(operation, path.Rewind()));
     }
 
     // Checks that the revisions, leases and keys that the selected branches need exist.
-    private StoreResult? Validate(Operation operation, BranchPath path)
+    private StoreResult? Validate(Operation operation, TransactionBranchPath path)
     {
         switch (operation)
         {
             case RangeOperation { Revision: not 0 } range when range.Revision > view.Revision || range.Revision < view.CompactedRevision:
-                return Refuse(range.Revision < view.CompactedRevision ? StoreStatus.Compacted : StoreStatus.FutureRevision, range.Revision);
+                return Refuse(
+                    range.Revision < view.CompactedRevision ? StoreCommandStatus.Compacted : StoreCommandStatus.FutureRevision, range.Revision);
             case PutOperation { Lease: not 0 } put when !view.HasLease(put.Lease):
-                return Refuse(StoreStatus.LeaseNotFound, put.Lease);
-            case PutOperation put when (put.KeepsValue || put.KeepsLease) && !Queries.Exists(view, put.Key):
-                return Refuse(StoreStatus.KeyNotFound, 0);
+                return Refuse(StoreCommandStatus.LeaseNotFound, put.Lease);
+            case PutOperation put when (put.KeepsValue || put.KeepsLease) && !MvccQueries.Exists(view, put.Key):
+                return Refuse(StoreCommandStatus.KeyNotFound, 0);
             case TransactionOperation nested:
-                foreach (Operation inner in BranchPath.Branch(nested.Transaction, path.Next()))
+                foreach (Operation inner in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
                 {
                     if (Validate(inner, path) is { } refusal)
                         return refusal;
@@ -131,7 +133,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         }
     }
 
-    private OperationResult Execute(Operation operation, BranchPath path) => operation switch
+    private OperationResult Execute(Operation operation, TransactionBranchPath path) => operation switch
     {
         PutOperation put => Put(put),
         DeleteOperation delete => Delete(delete),
@@ -141,20 +143,20 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     };
 
     // Like Execute, but skips the reads and builds no response.
-    private void Write(Operation operation, BranchPath path)
+    private void ExecuteWritesOnly(Operation operation, TransactionBranchPath path)
     {
         Invariant.Check(writer is not null);
         switch (operation)
         {
             case PutOperation put:
-                Store(put);
+                ApplyPut(put);
                 break;
             case DeleteOperation delete:
                 writer.Delete(delete.Keys);
                 break;
             case TransactionOperation nested:
-                foreach (Operation inner in BranchPath.Branch(nested.Transaction, path.Next()))
-                    Write(inner, path);
+                foreach (Operation inner in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
+                    ExecuteWritesOnly(inner, path);
                 break;
         }
     }
@@ -163,23 +165,23 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     {
         if (_readBytesLeft < 0)
             return new RangeResult { Revision = view.Revision, Items = [], Count = 0, More = true };
-        Storage.Mvcc.RangeResult found = view.Range(Queries.Range(range.Keys, range.Options, Math.Max(1, _readBytesLeft)));
-        long bytes = found.Items.Sum(pair => (long)ResponseSize.PairBytes + pair.Key.Length + pair.Value.Length);
+        Storage.Mvcc.RangeResult found = view.Range(MvccQueries.Range(range.Keys, range.Options, Math.Max(1, _readBytesLeft)));
+        long bytes = found.Items.Sum(pair => (long)ResponseSizeCalculator.PairOverheadBytes + pair.Key.Length + pair.Value.Length);
         _readBytesLeft = found.IsCut ? -1 : _readBytesLeft - bytes;
-        return Queries.ToResult(found, view.Revision);
+        return MvccQueries.ToResult(found, view.Revision);
     }
 
     private PutResult Put(PutOperation put)
     {
         KeyValue? previous = put.ReturnPrevious ? ReadLatest(KeyRange.Single(put.Key)).FirstOrDefault() : null;
-        Store(put);
+        ApplyPut(put);
         long revision = view.Revision;
         if (previous is not null)
             return new PutResult { Revision = revision, Previous = previous };
         return _cachedPutResult?.Revision == revision ? _cachedPutResult : _cachedPutResult = new PutResult { Revision = revision };
     }
 
-    private void Store(PutOperation put)
+    private void ApplyPut(PutOperation put)
     {
         Invariant.Check(writer is not null);
         KeyValue? existing = put.KeepsValue || put.KeepsLease ? ReadLatest(KeyRange.Single(put.Key))[0] : null;
@@ -195,10 +197,10 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         return new DeleteResult { Revision = view.Revision, Deleted = deleted, Previous = previous };
     }
 
-    private TransactionResult Transact(Transaction transaction, BranchPath path)
+    private TransactionResult Transact(Transaction transaction, TransactionBranchPath path)
     {
-        bool succeeded = path.Next();
-        IReadOnlyList<Operation> branch = BranchPath.Branch(transaction, succeeded);
+        bool succeeded = path.NextOutcome();
+        IReadOnlyList<Operation> branch = TransactionBranchPath.SelectBranch(transaction, succeeded);
         List<OperationResult> results = new(branch.Count);
         foreach (Operation inner in branch)
             results.Add(Execute(inner, path));
@@ -206,5 +208,5 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     }
 
     private KeyValue[] ReadLatest(KeyRange keys) =>
-        Queries.ToPairs(view.Range(Queries.Page(keys, revision: 0, limit: 0, keysOnly: false)).Items);
+        MvccQueries.ToPairs(view.Range(MvccQueries.Page(keys, revision: 0, limit: 0, keysOnly: false)).Items);
 }

@@ -5,7 +5,7 @@ namespace RaftKv.Machine;
 /// <summary>A snapshot, for reads that do not go through the log.</summary>
 /// <param name="snapshot">The snapshot.</param>
 /// <param name="index">The index of the snapshot's store, or null to scan.</param>
-internal sealed class SnapshotView(MvccReadTransaction snapshot, CreationIndex? index = null) : IStoreView
+internal sealed class SnapshotView(MvccReadTransaction snapshot, CreateRevisionIndex? index = null) : IStoreView
 {
     public long Revision => snapshot.Revision;
 
@@ -16,7 +16,7 @@ internal sealed class SnapshotView(MvccReadTransaction snapshot, CreationIndex? 
     {
         Storage.Mvcc.RangeResult found = index?.TryRange(snapshot, query) ?? snapshot.Range(query);
         if (!query.KeysOnly)
-            DroppedValues.ThrowIfDropped(snapshot, query.Revision, found.Items);
+            DroppedValueDetector.ThrowIfDropped(snapshot, query.Revision, found.Items);
         return found;
     }
 

@@ -6,7 +6,7 @@ namespace RaftKv.Machine;
 /// <summary>The replicated state of a session: the last write of each slot. Slots are stored in groups.</summary>
 internal sealed class Session(long id)
 {
-    private const int GroupSlots = 64;
+    private const int SlotsPerGroup = 64;
 
     // The memory of a slot, excluding its response.
     private const int SlotBytes = 48;
@@ -14,13 +14,13 @@ internal sealed class Session(long id)
     private readonly List<SessionSlot> _slots = [];
 
     // The last log entry of each group. It is kept per group, so that the stored bytes do not depend on how entries were batched.
-    private readonly List<long> _usedAt = [];
+    private readonly List<long> _lastUsedIndexByGroup = [];
     private readonly List<int> _changedGroups = [];
 
     public long Id => id;
 
     /// <summary>The last log entry that used the session.</summary>
-    public long LastUsed { get; private set; }
+    public long LastUsedIndex { get; private set; }
 
     /// <summary>The size of the kept responses, in bytes.</summary>
     public long ResponseBytes { get; private set; }
@@ -28,7 +28,7 @@ internal sealed class Session(long id)
     /// <summary>The session's memory, in bytes. It is the same on every member.</summary>
     public long Bytes => ResponseBytes + (_slots.Count * SlotBytes);
 
-    public int GroupCount => (_slots.Count + GroupSlots - 1) / GroupSlots;
+    public int GroupCount => (_slots.Count + SlotsPerGroup - 1) / SlotsPerGroup;
 
     public SessionSlot this[int slot] => slot < _slots.Count ? _slots[slot] : default;
 
@@ -39,22 +39,22 @@ internal sealed class Session(long id)
             _slots.Add(default);
         ResponseBytes += lastWrite.ResponseBytes - _slots[slot].ResponseBytes;
         _slots[slot] = lastWrite;
-        LastUsed = logIndex;
-        MarkUsed(slot / GroupSlots, logIndex);
-        return MarkChanged(slot / GroupSlots) && _changedGroups.Count == 1;
+        LastUsedIndex = logIndex;
+        MarkUsed(slot / SlotsPerGroup, logIndex);
+        return MarkChanged(slot / SlotsPerGroup) && _changedGroups.Count == 1;
     }
 
     /// <summary>Drops the responses that contain keys or values. Returns true for the first change since <see cref="Save"/>.</summary>
-    public bool DropPairs()
+    public bool DropKeyValueResponses()
     {
         bool wasUnchanged = _changedGroups.Count == 0;
         for (int slot = 0; slot < _slots.Count; slot++)
         {
-            if (_slots[slot].WithoutPairs() is not { } dropped)
+            if (_slots[slot].WithoutKeyValueResponse() is not { } dropped)
                 continue;
             ResponseBytes -= _slots[slot].ResponseBytes;
             _slots[slot] = dropped;
-            MarkChanged(slot / GroupSlots);
+            MarkChanged(slot / SlotsPerGroup);
         }
         return wasUnchanged && _changedGroups.Count > 0;
     }
@@ -66,9 +66,9 @@ internal sealed class Session(long id)
     {
         foreach (int group in _changedGroups)
         {
-            writer.Reuse();
+            writer.Reset();
             Write(writer, group);
-            writer.Begin();
+            writer.BeginWritePass();
             Write(writer, group);
             transaction.PutBlob(BlobNames.Session(id, group), writer.Detach().Span);
         }
@@ -79,17 +79,17 @@ internal sealed class Session(long id)
     public void Load(int group, ReadOnlyMemory<byte> blob)
     {
         FieldReader reader = new(blob);
-        long logIndex = reader.Varint(long.MaxValue);
-        LastUsed = Math.Max(LastUsed, logIndex);
+        long logIndex = reader.ReadVarint(long.MaxValue);
+        LastUsedIndex = Math.Max(LastUsedIndex, logIndex);
         MarkUsed(group, logIndex);
-        while (_slots.Count < group * GroupSlots)
+        while (_slots.Count < group * SlotsPerGroup)
             _slots.Add(default);
         while (reader.Remaining > 0)
         {
             _slots.Add(SessionSlot.Read(ref reader));
             ResponseBytes += _slots[^1].ResponseBytes;
         }
-        Invariant.Check(reader.Complete);
+        Invariant.Check(reader.IsFullyRead);
     }
 
     // Returns false if the group was already marked.
@@ -103,15 +103,15 @@ internal sealed class Session(long id)
 
     private void MarkUsed(int group, long logIndex)
     {
-        while (_usedAt.Count <= group)
-            _usedAt.Add(0);
-        _usedAt[group] = logIndex;
+        while (_lastUsedIndexByGroup.Count <= group)
+            _lastUsedIndexByGroup.Add(0);
+        _lastUsedIndexByGroup[group] = logIndex;
     }
 
     private void Write(FieldWriter writer, int group)
     {
-        writer.Varint(_usedAt[group]);
-        for (int slot = group * GroupSlots; slot < Math.Min(_slots.Count, (group + 1) * GroupSlots); slot++)
+        writer.WriteVarint(_lastUsedIndexByGroup[group]);
+        for (int slot = group * SlotsPerGroup; slot < Math.Min(_slots.Count, (group + 1) * SlotsPerGroup); slot++)
             _slots[slot].Write(writer);
     }
 }

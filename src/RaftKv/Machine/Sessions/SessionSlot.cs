@@ -12,15 +12,15 @@ internal struct SessionSlot
 
     private const byte PutKind = 0;
     private const byte ResponseKind = 1;
-    private const byte DroppedKind = 2;
+    private const byte NoResponseKind = 2;
     private const byte RefusedKind = 3;
-    private const byte DroppedChangedKind = 4;
-    private const byte DroppedUnchangedKind = 5;
+    private const byte NoResponseKeysChangedKind = 4;
+    private const byte NoResponseKeysUnchangedKind = 5;
 
     private byte _kind;
 
     // The kind to use if the response is dropped, which is decided before the slot is stored.
-    private byte _kindIfDropped;
+    private byte _kindWithoutResponse;
 
     // The revision. It is the whole response of a plain put, the most common write.
     private long _revision;
@@ -34,15 +34,16 @@ internal struct SessionSlot
 
     public static SessionSlot Of(long sequence, in StoreResult result, WriteEffect effect = WriteEffect.Unknown)
     {
-        byte kindIfDropped = effect switch { WriteEffect.Changed => DroppedChangedKind, WriteEffect.Unchanged => DroppedUnchangedKind, _ =>
-            DroppedKind };
-        SessionSlot slot = new() { Sequence = sequence, _revision = result.Revision, _kindIfDropped = kindIfDropped };
-        if (result.IsLarge)
+        byte kindWithoutResponse = effect switch { WriteEffect.Changed => NoResponseKeysChangedKind, WriteEffect.Unchanged =>
+            NoResponseKeysUnchangedKind, _ =>
+            NoResponseKind };
+        SessionSlot slot = new() { Sequence = sequence, _revision = result.Revision, _kindWithoutResponse = kindWithoutResponse };
+        if (result.IsTooLargeForSession)
             return slot.WithoutResponse();
-        if (result.IsPlainPut || result is { Status: StoreStatus.Applied, Operation: PutResult { Previous: null } })
+        if (result.IsPlainPut || result is { Status: StoreCommandStatus.Applied, Operation: PutResult { Previous: null } })
             return slot;
         slot._response = ResultCodec.Write(result);
-        slot._kind = result.Status is StoreStatus.Applied or StoreStatus.AppliedUnanswered ? ResponseKind : RefusedKind;
+        slot._kind = result.Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedUnanswered ? ResponseKind : RefusedKind;
         return slot._response.Length > ResponseBytesMax ? slot.WithoutResponse() : slot;
     }
 
@@ -50,15 +51,21 @@ internal struct SessionSlot
     public readonly SessionSlot WithoutResponse() =>
         _kind == RefusedKind
             ? this
-            : new SessionSlot { Sequence = Sequence, _revision = _revision, _kind = _kindIfDropped, _kindIfDropped = _kindIfDropped };
+            : new SessionSlot
+            {
+                Sequence = Sequence,
+                _revision = _revision,
+                _kind = _kindWithoutResponse,
+                _kindWithoutResponse = _kindWithoutResponse,
+            };
 
     /// <summary>Returns the slot without its response if that contains a key or a value, and otherwise null.</summary>
     /// <remarks>The effect is derived from the response, because a slot that was loaded from the store no longer knows it.</remarks>
-    public readonly SessionSlot? WithoutPairs()
+    public readonly SessionSlot? WithoutKeyValueResponse()
     {
-        if (_kind != ResponseKind || ToResult(0) is not { Operation: { } response } result || !HasPairs(response))
+        if (_kind != ResponseKind || ToResult(0) is not { Operation: { } response } result || !ContainsKeyValues(response))
             return null;
-        return Of(Sequence, result, DroppedValues.HasChanged(response) ? WriteEffect.Changed : WriteEffect.Unchanged).WithoutResponse();
+        return Of(Sequence, result, DroppedValueDetector.HasChangedKeys(response) ? WriteEffect.Changed : WriteEffect.Unchanged).WithoutResponse();
     }
 
     /// <summary>The result to return for a retry of the write.</summary>
@@ -72,14 +79,14 @@ internal struct SessionSlot
         }
         return new StoreResult
         {
-            Status = _kind == PutKind ? StoreStatus.Applied : StoreStatus.AppliedUnanswered,
+            Status = _kind == PutKind ? StoreCommandStatus.Applied : StoreCommandStatus.AppliedUnanswered,
             Revision = _revision,
             CompactedRevision = compactedRevision,
             IsPlainPut = _kind == PutKind,
-            Number = (long)(_kind switch
+            NumericResult = (long)(_kind switch
             {
-                DroppedChangedKind => WriteEffect.Changed,
-                DroppedUnchangedKind => WriteEffect.Unchanged,
+                NoResponseKeysChangedKind => WriteEffect.Changed,
+                NoResponseKeysUnchangedKind => WriteEffect.Unchanged,
                 _ => WriteEffect.Unknown,
             }),
         };
@@ -87,30 +94,30 @@ internal struct SessionSlot
 
     public readonly void Write(FieldWriter writer)
     {
-        writer.Varint(Sequence);
+        writer.WriteVarint(Sequence);
         if (Sequence == 0)
             return;
-        writer.Byte(_kind);
+        writer.WriteByte(_kind);
         if (_kind is ResponseKind or RefusedKind)
-            writer.Bytes(_response.Span);
+            writer.WriteBytes(_response.Span);
         else
-            writer.Varint(_revision);
+            writer.WriteVarint(_revision);
     }
 
     public static SessionSlot Read(ref FieldReader reader)
     {
-        SessionSlot slot = new() { Sequence = reader.Varint(long.MaxValue) };
+        SessionSlot slot = new() { Sequence = reader.ReadVarint(long.MaxValue) };
         if (slot.Sequence == 0)
             return slot;
-        slot._kind = reader.Byte();
+        slot._kind = reader.ReadByte();
         if (slot._kind is ResponseKind or RefusedKind)
-            slot._response = reader.Bytes();
+            slot._response = reader.ReadBytes();
         else
-            slot._revision = reader.Varint(long.MaxValue);
+            slot._revision = reader.ReadVarint(long.MaxValue);
         return slot;
     }
 
-    private static bool HasPairs(OperationResult response) =>
+    private static bool ContainsKeyValues(OperationResult response) =>
         response is PutResult { Previous: not null } or DeleteResult { Previous.Count: > 0 } or RangeResult { Items.Count: > 0 }
-        || (response is TransactionResult nested && nested.Results.Any(HasPairs));
+        || (response is TransactionResult nested && nested.Results.Any(ContainsKeyValues));
 }

@@ -36,7 +36,7 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
         ReadOnlyMemory<byte> after = default;
         while (true)
         {
-            IReadOnlyList<NamedBlob> page = transaction.ListBlobs(BlobNames.Sessions.Span, after.Span, BlobsPerPage);
+            IReadOnlyList<NamedBlob> page = transaction.ListBlobs(BlobNames.SessionPrefix.Span, after.Span, BlobsPerPage);
             foreach (NamedBlob blob in page)
             {
                 (long id, int group) = BlobNames.ParseSession(blob.Name.Span);
@@ -78,12 +78,12 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     }
 
     /// <summary>Drops the kept responses that contain keys or values. A retry then learns only whether its write changed a key.</summary>
-    public void DropPairs()
+    public void DropKeyValueResponses()
     {
         foreach (Session session in _sessions.Values.OrderBy(static session => session.Id))
         {
             long bytesBefore = session.Bytes;
-            if (session.DropPairs())
+            if (session.DropKeyValueResponses())
                 _changed.Add(session);
             _bytes += session.Bytes - bytesBefore;
         }
@@ -99,7 +99,7 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
 
     private void EvictOldest(MvccWriteTransaction transaction)
     {
-        Session session = _sessions.Values.MinBy(session => session.LastUsed)!;
+        Session session = _sessions.Values.MinBy(session => session.LastUsedIndex)!;
         _sessions.Remove(session.Id);
         _bytes -= session.Bytes;
         _changed.Remove(session);

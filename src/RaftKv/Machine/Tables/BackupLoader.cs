@@ -10,47 +10,48 @@ namespace RaftKv.Machine;
 internal static class BackupLoader
 {
     /// <summary>The version of restored records. Their original versions were indexes of another log.</summary>
-    public const long RecordVersion = 1;
+    public const long RestoredRecordVersion = 1;
 
     /// <returns>
-    /// <see cref="StoreStatus.Applied"/> on success. Otherwise nothing was changed: <see cref="StoreStatus.RecordChanged"/> means that the piece is
-    /// out of sequence, and <see cref="StoreStatus.Malformed"/> that it is invalid.
+    /// <see cref="StoreCommandStatus.Applied"/> on success. Otherwise nothing was changed: <see cref="StoreCommandStatus.RecordChanged"/> means that
+    /// the piece is out of sequence, and <see cref="StoreCommandStatus.Malformed"/> that it is invalid.
     /// </returns>
-    public static StoreStatus Apply(MvccWriteTransaction batch, StoredLeases leases, LoadCommand load, long index)
+    public static StoreCommandStatus Apply(MvccWriteTransaction batch, StoredLeaseTable leases, LoadBackupCommand load, long index)
     {
-        LoadProgress progress = LoadProgress.Decode(batch.GetBlob(BlobNames.Load.Span)) ?? new LoadProgress { Source = load.Source };
+        BackupLoadProgress progress = BackupLoadProgress.Decode(batch.GetBlob(BlobNames.RestoreProgress.Span))
+            ?? new BackupLoadProgress { Source = load.Source };
         if (progress.Offset != load.Offset || progress.Revision != batch.Revision || !progress.Source.Span.SequenceEqual(load.Source.Span))
-            return StoreStatus.RecordChanged;
+            return StoreCommandStatus.RecordChanged;
         List<BackupEntry> entries = [];
         if (ParsePiece(progress, load.Piece, entries) is not { } newProgress)
-            return StoreStatus.Malformed;
-        batch.PutBlob(BlobNames.Load.Span, newProgress.Encode().Span);
+            return StoreCommandStatus.Malformed;
+        batch.PutBlob(BlobNames.RestoreProgress.Span, newProgress.Encode().Span);
         foreach (BackupEntry entry in entries)
         {
             if (entry.Kind == BackupEntryKind.Version)
                 batch.Load(entry.ToVersion());
             else if (entry.Kind == BackupEntryKind.Lease)
-                leases.TryGrant(entry.Lease, entry.TimeToLive, index, entry.Remaining);
+                leases.TryGrant(entry.Lease, entry.TimeToLive, index, entry.RemainingMillis);
             else if (entry.Kind == BackupEntryKind.Record)
-                batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecords.Write(entry.Value.Span, RecordVersion));
+                batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecordTable.Encode(entry.Value.Span, RestoredRecordVersion));
             else if (entry.Kind == BackupEntryKind.End)
                 FinishLoad(batch, entry.Revision);
         }
-        return StoreStatus.Applied;
+        return StoreCommandStatus.Applied;
     }
 
     private static void FinishLoad(MvccWriteTransaction batch, long revision)
     {
         batch.SkipRevisions(revision - batch.Revision);
         batch.Compact(revision);
-        batch.DeleteBlob(BlobNames.Load.Span);
+        batch.DeleteBlob(BlobNames.RestoreProgress.Span);
     }
 
     // Validates the whole piece before any of it is applied. Returns null if the store would reject a part of it.
-    private static LoadProgress? ParsePiece(LoadProgress progress, ReadOnlyMemory<byte> piece, List<BackupEntry> entries)
+    private static BackupLoadProgress? ParsePiece(BackupLoadProgress progress, ReadOnlyMemory<byte> piece, List<BackupEntry> entries)
     {
         ReadOnlyMemory<byte> rest = progress.PartialEntry.IsEmpty ? piece : (byte[])[.. progress.PartialEntry.Span, .. piece.Span];
-        (long Revision, int Order) next = (progress.Revision, progress.NextOrder);
+        (long Revision, int Order) next = (progress.Revision, progress.NextSubRevision);
         try
         {
             while (BackupEntry.TryRead(ref rest, out BackupEntry entry))
@@ -60,18 +61,19 @@ internal static class BackupLoader
                     return null;
                 if (entry.Kind != BackupEntryKind.Version)
                     continue;
-                if ((entry.Revision, entry.Order).CompareTo(next) < 0)
+                if ((entry.Revision, entry.SubRevision).CompareTo(next) < 0)
                     return null;
-                next = (entry.Revision, entry.Order + 1);
+                next = (entry.Revision, entry.SubRevision + 1);
             }
         }
         catch (InvalidDataException)
         {
             return null;
         }
-        return new LoadProgress
+        return new BackupLoadProgress
         {
-            Source = progress.Source, Offset = progress.Offset + piece.Length, Revision = next.Revision, NextOrder = next.Order, PartialEntry = rest,
+            Source = progress.Source, Offset = progress.Offset + piece.Length, Revision = next.Revision, NextSubRevision = next.Order,
+            PartialEntry = rest,
         };
     }
 }

@@ -11,7 +11,7 @@ internal static class BlobNames
     private const byte RecordKind = 2;
     private const byte SessionKind = 3;
     private const byte AlarmKind = 4;
-    private const byte LoadKind = 5;
+    private const byte RestoreProgressKind = 5;
     private const byte ClockKind = 6;
     private const byte ErasureKind = 7;
     private const byte EndedLeaseKind = 9;
@@ -20,15 +20,15 @@ internal static class BlobNames
     public const int BytesMax = 128;
 
     /// <summary>The name of the record in which the leader tracks its backups.</summary>
-    public const string BackupRecord = "raftkv/backup";
+    public const string BackupRecordName = "raftkv/backup";
 
     /// <summary>The name prefix of all leases.</summary>
-    public static ReadOnlyMemory<byte> Leases { get; } = new byte[] { LeaseKind };
+    public static ReadOnlyMemory<byte> LeasePrefix { get; } = new byte[] { LeaseKind };
 
-    /// <summary>The name prefix of the leases in <see cref="ExpiryLeaseIds"/>.</summary>
-    public static ReadOnlyMemory<byte> ExpiryLeases { get; } = Lease(ExpiryLeaseIds.First).AsMemory(0, 1 + ExpiryLeaseIds.PrefixBytes);
+    /// <summary>The name prefix of the leases in <see cref="TtlLeaseIdRange"/>.</summary>
+    public static ReadOnlyMemory<byte> ExpiryLeasePrefix { get; } = Lease(TtlLeaseIdRange.First).AsMemory(0, 1 + TtlLeaseIdRange.PrefixBytes);
 
-    /// <summary>The name of the <see cref="ClockRecord"/>.</summary>
+    /// <summary>The name of the <see cref="ClusterClockRecord"/>.</summary>
     public static ReadOnlyMemory<byte> Clock { get; } = new byte[] { ClockKind };
 
     /// <summary>The name of a lease: its ID, big-endian.</summary>
@@ -37,17 +37,17 @@ internal static class BlobNames
     /// <summary>Parses the ID from the name of a lease.</summary>
     public static long ParseLeaseId(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadInt64BigEndian(name[1..]);
 
-    /// <summary>The name of the next slot's number in the ring of ended leases. It is also a prefix of <see cref="EndedLeaseSlots"/>.</summary>
-    public static ReadOnlyMemory<byte> NextEndedLease { get; } = new byte[] { EndedLeaseKind };
+    /// <summary>The name of the next slot's number in the ring of ended leases. It is also a prefix of <see cref="EndedLeaseSlotPrefix"/>.</summary>
+    public static ReadOnlyMemory<byte> NextEndedLeaseSlot { get; } = new byte[] { EndedLeaseKind };
 
     /// <summary>The name prefix of the slots in the ring of ended leases.</summary>
-    public static ReadOnlyMemory<byte> EndedLeaseSlots { get; } = new byte[] { EndedLeaseKind, 0 };
+    public static ReadOnlyMemory<byte> EndedLeaseSlotPrefix { get; } = new byte[] { EndedLeaseKind, 0 };
 
     /// <summary>The name of a slot in the ring of ended leases: its number, big-endian.</summary>
     public static byte[] EndedLease(long slot) => NameWithNumber(EndedLeaseKind, slot);
 
     /// <summary>The name prefix of all parts of sessions.</summary>
-    public static ReadOnlyMemory<byte> Sessions { get; } = new byte[] { SessionKind };
+    public static ReadOnlyMemory<byte> SessionPrefix { get; } = new byte[] { SessionKind };
 
     /// <summary>The name of a part of a session: the session ID and the 4-byte part number, big-endian.</summary>
     public static byte[] Session(long id, int part)
@@ -69,7 +69,7 @@ internal static class BlobNames
     public static ReadOnlySpan<byte> ParseRecordName(ReadOnlySpan<byte> name) => name[1..];
 
     /// <summary>The name prefix of all alarms.</summary>
-    public static ReadOnlyMemory<byte> Alarms { get; } = new byte[] { AlarmKind };
+    public static ReadOnlyMemory<byte> AlarmPrefix { get; } = new byte[] { AlarmKind };
 
     /// <summary>The name of an alarm: its kind, and the big-endian ID of the member that it was raised for.</summary>
     public static byte[] Alarm(byte kind, long member) => [AlarmKind, .. NameWithNumber(kind, member)];
@@ -77,14 +77,14 @@ internal static class BlobNames
     /// <summary>Parses the name of an alarm.</summary>
     public static (byte Kind, long Member) ParseAlarm(ReadOnlySpan<byte> name) => (name[1], BinaryPrimitives.ReadInt64BigEndian(name[2..]));
 
-    /// <summary>The name of the <see cref="LoadProgress"/> of a restore.</summary>
-    public static ReadOnlyMemory<byte> Load { get; } = new byte[] { LoadKind };
+    /// <summary>The name of the <see cref="BackupLoadProgress"/> of a restore.</summary>
+    public static ReadOnlyMemory<byte> RestoreProgress { get; } = new byte[] { RestoreProgressKind };
 
     /// <summary>The name of the <see cref="ErasureRecord"/>, and the name prefix of the members' reports.</summary>
     public static ReadOnlyMemory<byte> Erasure { get; } = new byte[] { ErasureKind };
 
     /// <summary>The name of a member's <see cref="ErasureReport"/>: its ID, big-endian.</summary>
-    public static byte[] MemberErasure(long member) => NameWithNumber(ErasureKind, member);
+    public static byte[] MemberErasureReport(long member) => NameWithNumber(ErasureKind, member);
 
     private static byte[] NameWithNumber(byte kind, long number)
     {

@@ -7,8 +7,8 @@ namespace RaftKv.Machine;
 /// <summary>The replicated state of the last erasure.</summary>
 /// <param name="RequestedRevision">The revision of the last <see cref="ErasureStep.Request"/>.</param>
 /// <param name="Revision">Every member erases what was deleted or overwritten before this revision. 0 if there was no erasure.</param>
-/// <param name="Objects">The replicated objects that kept old commands, one name per line.</param>
-internal sealed record ErasureRecord(long RequestedRevision, long Revision, string Objects)
+/// <param name="UnerasedObjectNames">The replicated objects that kept old commands, one name per line.</param>
+internal sealed record ErasureRecord(long RequestedRevision, long Revision, string UnerasedObjectNames)
 {
     public static ErasureRecord None { get; } = new(0, 0, "");
 
@@ -21,9 +21,9 @@ internal sealed record ErasureRecord(long RequestedRevision, long Revision, stri
 
     public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.Erasure.Span, FieldWriter.Write(writer =>
     {
-        writer.Varint(RequestedRevision);
-        writer.Varint(Revision);
-        writer.Bytes(Encoding.UTF8.GetBytes(Objects));
+        writer.WriteVarint(RequestedRevision);
+        writer.WriteVarint(Revision);
+        writer.WriteBytes(Encoding.UTF8.GetBytes(UnerasedObjectNames));
     }).Span);
 
     private static ErasureRecord Decode(byte[]? blob)
@@ -31,8 +31,9 @@ internal sealed record ErasureRecord(long RequestedRevision, long Revision, stri
         if (blob is null)
             return None;
         FieldReader reader = new(blob);
-        ErasureRecord record = new(reader.Varint(long.MaxValue), reader.Varint(long.MaxValue), Encoding.UTF8.GetString(reader.Bytes().Span));
-        Invariant.Check(reader.Complete);
+        ErasureRecord record = new(
+            reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue), Encoding.UTF8.GetString(reader.ReadBytes().Span));
+        Invariant.Check(reader.IsFullyRead);
         return record;
     }
 }

@@ -9,18 +9,19 @@ namespace RaftKv.Machine;
 /// <summary>The records of the members that were removed automatically. A record is ignored while its member is back in the cluster.</summary>
 internal static class FormerMemberRecords
 {
-    public const string Folder = "raftkv/former-members/";
+    public const string NamePrefix = "raftkv/former-members/";
 
-    public static string NameOf(NodeId member) => Folder + member.Value.ToString(CultureInfo.InvariantCulture);
+    public static string NameOf(NodeId member) => NamePrefix + member.Value.ToString(CultureInfo.InvariantCulture);
 
-    public static RecordChange Add(NodeId member, string? address) => new() { Name = NameOf(member), Value = KeyRange.Bytes(address ?? "") };
+    public static RecordChange CreateAddChange(NodeId member, string? address) =>
+        new() { Name = NameOf(member), Value = KeyRange.Bytes(address ?? "") };
 
     public static IEnumerable<FormerMember> Read(MvccReadTransaction view)
     {
-        byte[] prefix = BlobNames.Record(KeyRange.Bytes(Folder));
+        byte[] prefix = BlobNames.Record(KeyRange.Bytes(NamePrefix));
         foreach (NamedBlob blob in view.ListBlobs(prefix, default, int.MaxValue))
         {
-            string address = Encoding.UTF8.GetString(StoredRecords.Read("", blob.Value).Value.Span);
+            string address = Encoding.UTF8.GetString(StoredRecordTable.Decode("", blob.Value).Value.Span);
             if (long.TryParse(blob.Name.Span[prefix.Length..], NumberStyles.None, CultureInfo.InvariantCulture, out long id))
                 yield return new FormerMember { NodeId = new NodeId(id), Address = address.Length == 0 ? null : address };
         }

@@ -6,30 +6,30 @@ namespace RaftKv.Machine;
 /// <summary>The stored state of a lease. Times are in milliseconds.</summary>
 /// <param name="TimeToLive">How long the lease lasts without a renewal.</param>
 /// <param name="GrantIndex">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
-/// <param name="Remaining">
+/// <param name="RemainingMillis">
 /// The time that a new leader gives a lease without a deadline. It is the full time to live if the leader renews the lease without log entries,
 /// because a renewal may just have happened.
 /// </param>
 /// <param name="Deadline">
 /// From format 6 on: a time on the cluster's clock that no acknowledged renewal exceeds. Null if the lease is renewed without log entries.
 /// </param>
-internal readonly record struct LeaseRecord(long TimeToLive, long GrantIndex, long Remaining, long? Deadline = null)
+internal readonly record struct LeaseRecord(long TimeToLive, long GrantIndex, long RemainingMillis, long? Deadline = null)
 {
     private const int LeasesPerPage = 4096;
 
     /// <summary>The remaining time at a time on the cluster's clock. It is negative for an overdue lease.</summary>
-    public long RemainingAt(long clock) => Deadline is { } deadline ? Math.Min(TimeToLive, deadline - clock) : Remaining;
+    public long RemainingAt(long clusterTime) => Deadline is { } deadline ? Math.Min(TimeToLive, deadline - clusterTime) : RemainingMillis;
 
     public ReadOnlyMemory<byte> Encode()
     {
         LeaseRecord record = this;
         return FieldWriter.Write(writer =>
         {
-            writer.Varint(record.TimeToLive);
-            writer.Varint(record.GrantIndex);
-            writer.Varint(record.Remaining);
+            writer.WriteVarint(record.TimeToLive);
+            writer.WriteVarint(record.GrantIndex);
+            writer.WriteVarint(record.RemainingMillis);
             if (record.Deadline is { } deadline)
-                writer.Varint(deadline);
+                writer.WriteVarint(deadline);
         });
     }
 
@@ -40,7 +40,7 @@ internal readonly record struct LeaseRecord(long TimeToLive, long GrantIndex, lo
         ReadOnlyMemory<byte> after = default;
         while (true)
         {
-            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(BlobNames.Leases.Span, after.Span, LeasesPerPage);
+            IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(BlobNames.LeasePrefix.Span, after.Span, LeasesPerPage);
             foreach (NamedBlob blob in page)
                 leases.Add(new LeaseChange(BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value)));
             if (page.Count < LeasesPerPage)
@@ -52,10 +52,10 @@ internal readonly record struct LeaseRecord(long TimeToLive, long GrantIndex, lo
     public static LeaseRecord Decode(ReadOnlyMemory<byte> bytes)
     {
         FieldReader reader = new(bytes);
-        LeaseRecord record = new(reader.Varint(long.MaxValue), reader.Varint(long.MaxValue), reader.Varint(long.MaxValue));
+        LeaseRecord record = new(reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue));
         if (reader.Remaining > 0)
-            record = record with { Deadline = reader.Varint(long.MaxValue) };
-        Invariant.Check(reader.Complete);
+            record = record with { Deadline = reader.ReadVarint(long.MaxValue) };
+        Invariant.Check(reader.IsFullyRead);
         return record;
     }
 }

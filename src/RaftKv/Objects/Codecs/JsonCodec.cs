@@ -5,30 +5,30 @@ using System.Text.Json;
 namespace RaftKv.Objects;
 
 /// <summary>Stores the state as JSON, and a command as its name, a space and its JSON.</summary>
-internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectCodec<TState>(contract.Context)
+internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : ObjectCodec<TState>(contract.ContextType)
     where TState : class, new()
 {
     private const byte Space = (byte)' ';
 
-    private readonly JsonDocumentOptions _documentOptions = new() { MaxDepth = contract.State.Options.MaxDepth };
-    private volatile JsonAdapter _adapter = new(contract.Schema, null, contract.State.Options.PropertyNameCaseInsensitive);
+    private readonly JsonDocumentOptions _documentOptions = new() { MaxDepth = contract.StateTypeInfo.Options.MaxDepth };
+    private volatile JsonSchemaAdapter _adapter = new(contract.Schema, null, contract.StateTypeInfo.Options.PropertyNameCaseInsensitive);
 
     public override ObjectSchema Schema => contract.Schema;
 
     public override ReadOnlyMemory<byte> SchemaBytes => contract.SchemaBytes;
 
-    public override string? Risks => contract.Risks;
+    public override string? SerializationWarnings => contract.SerializationWarnings;
 
     public override void UseStoredSchema(ObjectSchema? stored)
     {
         if (stored is not null)
             Schema.RequireSameEnumValues(stored);
-        _adapter = new JsonAdapter(Schema, stored, contract.State.Options.PropertyNameCaseInsensitive);
+        _adapter = new JsonSchemaAdapter(Schema, stored, contract.StateTypeInfo.Options.PropertyNameCaseInsensitive);
     }
 
     public override byte[] WriteCommand(ICommand<TState> command)
     {
-        JsonCommand commandType = contract.CommandsByType.GetValueOrDefault(command.GetType())
+        JsonCommandType commandType = contract.CommandsByType.GetValueOrDefault(command.GetType())
             ?? throw new NotSupportedException(contract.MissingTypeMessage(command.GetType()));
         try
         {
@@ -42,12 +42,12 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
 
     public override ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild)
     {
-        JsonCommand commandType = Find(bytes.Span);
+        JsonCommandType commandType = FindCommandType(bytes.Span);
         ReadOnlyMemory<byte> json = bytes[commandType.Utf8Name.Length..];
-        JsonAdapter adapter = _adapter;
+        JsonSchemaAdapter adapter = _adapter;
         try
         {
-            if (isFromThisBuild || !adapter.FillsCommand(commandType.Name))
+            if (isFromThisBuild || !adapter.CommandNeedsDefaults(commandType.Name))
                 return Read(json.Span, commandType);
         }
         catch (JsonException) when (!isFromThisBuild)
@@ -61,70 +61,72 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
         return Read(adapted.WrittenSpan, commandType);
     }
 
-    public override string NameOf(ReadOnlySpan<byte> command) => Encoding.UTF8.GetString(command[..Math.Max(0, command.IndexOf(Space))]);
+    public override string GetCommandName(ReadOnlySpan<byte> command) => Encoding.UTF8.GetString(command[..Math.Max(0, command.IndexOf(Space))]);
 
-    public override StateBytes WriteState(TState state)
+    public override SerializedState WriteState(TState state)
     {
         try
         {
-            return StateBytes.Write(output => JsonSerializer.Serialize(output, state, contract.State));
+            return SerializedState.Write(output => JsonSerializer.Serialize(output, state, contract.StateTypeInfo));
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            throw new InvalidDataException(JsonFailureLocator.Explain(state, contract.State, failure), failure);
+            throw new InvalidDataException(JsonFailureLocator.Explain(state, contract.StateTypeInfo, failure), failure);
         }
     }
 
-    public override TState ReadState(StateBytes bytes, ISet<string>? dropped)
+    public override TState ReadState(SerializedState bytes, ISet<string>? droppedPaths)
     {
-        JsonAdapter adapter = _adapter;
+        JsonSchemaAdapter adapter = _adapter;
         try
         {
-            if (dropped is null || !adapter.FillsState)
+            if (droppedPaths is null || !adapter.StateNeedsDefaults)
                 return Read(bytes);
         }
-        catch (JsonException) when (dropped is not null)
+        catch (JsonException) when (droppedPaths is not null)
         {
             // The state may have an unknown property that is safe to ignore. Retry through the adapter, which throws if it is not.
         }
-        return Read(StateBytes.Write(adapted =>
+        return Read(SerializedState.Write(adapted =>
         {
             using JsonDocument document = JsonDocument.Parse(bytes.ToMemory(), _documentOptions);
             using Utf8JsonWriter output = new(adapted);
-            adapter.AdaptState(document.RootElement, output, dropped!);
+            adapter.AdaptState(document.RootElement, output, droppedPaths!);
         }));
     }
 
-    public override Func<TState, StateDifference?> CreateComparer(TState state, StateBytes bytes)
+    public override Func<TState, StateDifference?> CreateComparer(TState state, SerializedState bytes)
     {
         StateFingerprint original = contract.Fingerprint(state);
-        return other => contract.Fingerprint(other) is var copy && original.FindLoss(copy) is { } loss
-            ? new StateDifference(original.FindChange(copy), loss)
+        return other => contract.Fingerprint(other) is var copy && original.DescribeRoundTripLoss(copy) is { } loss
+            ? new StateDifference(original.FindDifferingPath(copy), loss)
             : null;
     }
 
-    public override void WriteJson(TState state, Stream destination) => JsonSerializer.Serialize(destination, state, contract.FullState);
+    public override void WriteJson(TState state, Stream destination) => JsonSerializer.Serialize(destination, state, contract.FullStateTypeInfo);
 
-    private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommand command) =>
+    private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommandType command) =>
         (ICommand<TState>?)JsonSerializer.Deserialize(json, command.Info) ?? throw new JsonException(
             "The replicated object's command is the JSON value null.");
 
-    private TState Read(StateBytes bytes)
+    private TState Read(SerializedState bytes)
     {
         using Stream json = bytes.Open();
-        return JsonSerializer.Deserialize(json, contract.State) ?? throw new JsonException("The replicated object's state is the JSON value null.");
+        return JsonSerializer.Deserialize(json, contract.StateTypeInfo)
+            ?? throw new JsonException("The replicated object's state is the JSON value null.");
     }
 
-    private JsonCommand Find(ReadOnlySpan<byte> command)
+    private JsonCommandType FindCommandType(ReadOnlySpan<byte> command)
     {
         ReadOnlySpan<byte> stored = command[..Math.Max(0, command.IndexOf(Space))];
-        foreach (JsonCommand commandType in contract.Commands)
+        foreach (JsonCommandType commandType in contract.Commands)
         {
             if (stored.SequenceEqual(commandType.Utf8Name))
                 return commandType;
         }
-        string name = NameOf(command);
-        throw new NotSupportedException($"{contract.Context.Name} has no command '{name}'. If the command was renamed, set TypeInfoPropertyName = "
+        string name = GetCommandName(command);
+        throw new NotSupportedException(
+            $"{contract.ContextType.Name} has no command '{name}'. If the command was renamed, set TypeInfoPropertyName = "
             + $"\"{name}\" in its [JsonSerializable]. Otherwise restore the command, or deploy the build that has it.");
     }
 }

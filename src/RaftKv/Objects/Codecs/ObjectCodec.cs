@@ -9,8 +9,8 @@ internal abstract class ObjectCodec<TState>(Type serializer)
 
     public virtual ReadOnlyMemory<byte> SchemaBytes => default;
 
-    /// <inheritdoc cref="JsonContract{TState}.Risks"/>
-    public virtual string? Risks => null;
+    /// <inheritdoc cref="ObjectJsonContract{TState}.SerializationWarnings"/>
+    public virtual string? SerializationWarnings => null;
 
     /// <summary>Sets the object's stored schema, which later reads use to adapt the data.</summary>
     /// <exception cref="InvalidDataException">This build would misread the stored data.</exception>
@@ -25,17 +25,17 @@ internal abstract class ObjectCodec<TState>(Type serializer)
     public abstract ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild);
 
     /// <summary>The name of a command for messages, without its data.</summary>
-    public virtual string NameOf(ReadOnlySpan<byte> command) => "command";
+    public virtual string GetCommandName(ReadOnlySpan<byte> command) => "command";
 
-    public abstract StateBytes WriteState(TState state);
+    public abstract SerializedState WriteState(TState state);
 
     /// <param name="bytes">The serialized state.</param>
-    /// <param name="dropped">Receives the paths of values that only a later build knows; null if this build wrote the bytes.</param>
-    public abstract TState ReadState(StateBytes bytes, ISet<string>? dropped);
+    /// <param name="droppedPaths">Receives the paths of values that only a later build knows; null if this build wrote the bytes.</param>
+    public abstract TState ReadState(SerializedState bytes, ISet<string>? droppedPaths);
 
     /// <summary>Captures a state, so that it can still be compared after the state object is released.</summary>
     /// <returns>A function that describes how another state differs, or returns null if it does not.</returns>
-    public abstract Func<TState, StateDifference?> CreateComparer(TState state, StateBytes bytes);
+    public abstract Func<TState, StateDifference?> CreateComparer(TState state, SerializedState bytes);
 
     /// <summary>Writes the state for operators.</summary>
     /// <exception cref="NotSupportedException">The state has no JSON form.</exception>

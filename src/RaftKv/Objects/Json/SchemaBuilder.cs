@@ -7,26 +7,26 @@ namespace RaftKv.Objects;
 /// <summary>Derives a build's <see cref="ObjectSchema"/> from its JSON metadata.</summary>
 /// <param name="options">Options that omit nothing.</param>
 /// <param name="defaults">The defaults of the properties that are passed in.</param>
-internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults defaults)
+internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaultValueOmitter defaults)
 {
     // Mutually referencing types have exponentially many paths. Beyond these limits, the deepest paths are left out of the schema.
     private const int ShapesMax = 8192;
     private const int DepthMax = 48;
-    private const int InitialLengthMax = 256;
+    private const int InitialValueLengthMax = 256;
 
     private readonly Queue<(JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors)> _pending = new();
     private int _shapeCount;
 
     public ObjectSchema Build(JsonTypeInfo state, IEnumerable<(string Name, JsonTypeInfo Info)> commands)
     {
-        ObjectSchema schema = new() { Name = state.Type.Name, State = Add(state.Type, state, []) };
-        schema.Commands.Members = commands.ToDictionary(static command => command.Name, command => Add(command.Info.Type, state, []));
+        ObjectSchema schema = new() { Name = state.Type.Name, State = CreateShape(state.Type, state, []) };
+        schema.Commands.Members = commands.ToDictionary(static command => command.Name, command => CreateShape(command.Info.Type, state, []));
         while (_shapeCount < ShapesMax && _pending.TryDequeue(out (JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors) next))
-            Describe(next.Shape, next.Info, [.. next.Ancestors, next.Info.Type]);
-        return schema.Link();
+            PopulateShape(next.Shape, next.Info, [.. next.Ancestors, next.Info.Type]);
+        return schema.ResolveRecursiveShapes();
     }
 
-    private JsonShape Add(Type declared, JsonTypeInfo owner, Type[] ancestors, JsonConverter? converter = null)
+    private JsonShape CreateShape(Type declared, JsonTypeInfo owner, Type[] ancestors, JsonConverter? converter = null)
     {
         _shapeCount++;
         Type type = Nullable.GetUnderlyingType(declared) ?? declared;
@@ -44,12 +44,12 @@ internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults 
         return shape;
     }
 
-    private void Describe(JsonShape shape, JsonTypeInfo info, Type[] ancestors)
+    private void PopulateShape(JsonShape shape, JsonTypeInfo info, Type[] ancestors)
     {
         if (info.Kind != JsonTypeInfoKind.Object)
         {
-            shape.Items = Add(info.ElementType!, info, ancestors);
-            shape.Keys = info.KeyType is { } key ? Add(key, info, ancestors) : null;
+            shape.Items = CreateShape(info.ElementType!, info, ancestors);
+            shape.Keys = info.KeyType is { } key ? CreateShape(key, info, ancestors) : null;
             return;
         }
         shape.Members = [];
@@ -63,27 +63,27 @@ internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults 
             return;
         (shape.Discriminator, shape.Derived) = (polymorphism.TypeDiscriminatorPropertyName, []);
         foreach (JsonDerivedType derived in polymorphism.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null))
-            shape.Derived[$"{derived.TypeDiscriminator}"] = Add(derived.DerivedType, info, ancestors);
+            shape.Derived[$"{derived.TypeDiscriminator}"] = CreateShape(derived.DerivedType, info, ancestors);
     }
 
     private JsonShape DescribeMember(JsonPropertyInfo property, JsonTypeInfo owner, Type[] ancestors)
     {
-        if (!JsonCoverage.RoundTrips(property, owner))
+        if (!JsonRoundTripValidator.RoundTrips(property, owner))
             return new JsonShape { IsComputed = true };
-        JsonShape shape = Add(property.PropertyType, owner, ancestors, property.CustomConverter);
+        JsonShape shape = CreateShape(property.PropertyType, owner, ancestors, property.CustomConverter);
         shape.IsRequired = property.IsRequired;
-        if (defaults.Find(property) is not { } member || ToJson(member.Initial, property.PropertyType, property.CustomConverter) is not { } json)
+        if (defaults.Find(property) is not { } member || ToJson(member.InitialValue, property.PropertyType, property.CustomConverter) is not { } json)
             return shape;
-        shape.Initial = json.Length <= InitialLengthMax ? json : null;
+        shape.Initial = json.Length <= InitialValueLengthMax ? json : null;
         shape.Omitted = member.IsOmitted && !defaults.IsDisabled ? json : null;
-        shape.LostInitializer = member.IsOverwritten ? json : null;
+        shape.LostInitializer = member.IsResetWhenMissing ? json : null;
         shape.WasOmittedByOptions = member.WasOmittedByOptions;
         return shape;
     }
 
     private string EnumJson(Type type, string name, JsonConverter? converter) => ToJson(Enum.Parse(type, name), type, converter) ?? $"\"{name}\"";
 
-    private string? ToJson(object? value, Type type, JsonConverter? converter) => JsonDefaults.Try(() =>
+    private string? ToJson(object? value, Type type, JsonConverter? converter) => JsonDefaultValueOmitter.InvokeOrNull(() =>
     {
         if (value is null)
             return "null";

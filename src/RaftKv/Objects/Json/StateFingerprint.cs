@@ -13,7 +13,7 @@ namespace RaftKv.Objects;
 internal sealed class StateFingerprint
 {
     private readonly Func<object, TypeLayout> _layoutOf;
-    private readonly Dictionary<object, PathNode> _nodes = [];
+    private readonly Dictionary<object, FieldSummary> _nodes = [];
 
     // The objects visited so far. The value is whether any reference to the object lets commands mutate it.
     private readonly Dictionary<object, bool> _seen = new(ReferenceEqualityComparer.Instance);
@@ -21,7 +21,7 @@ internal sealed class StateFingerprint
     public StateFingerprint(object state, Func<object, TypeLayout> layoutOf)
     {
         _layoutOf = layoutOf;
-        PathNode root = _nodes[typeof(StateFingerprint)] = new PathNode(state.GetType().Name, 0);
+        FieldSummary root = _nodes[typeof(StateFingerprint)] = new FieldSummary(state.GetType().Name, 0);
         Hash = root.HashSum = Visit(state, root, isReadOnlyView: false);
         _seen.Clear();
         _seen.TrimExcess();
@@ -31,38 +31,40 @@ internal sealed class StateFingerprint
 
     /// <summary>Describes the collections whose comparers the copy has lost, with the fix. Returns null if there are none.</summary>
     public string? FindLostComparers(StateFingerprint copy) =>
-        Paths(copy, static (original, other) => other is not null && !original.Comparers.IsSubsetOf(other.Comparers)) is { Length: > 0 } paths
+        JoinMatchingPaths(
+            copy, static (original, other) => other is not null && !original.Comparers.IsSubsetOf(other.Comparers)) is { Length: > 0 } paths
             ? $"A JSON round trip would lose the comparer of {paths}. Derive a collection class whose constructor passes the comparer."
             : null;
 
     /// <summary>Describes the member in which the copy differs, with the fix. Returns null if the copy is identical.</summary>
-    public string? FindLoss(StateFingerprint copy)
+    public string? DescribeRoundTripLoss(StateFingerprint copy)
     {
         if (Hash == copy.Hash)
             return null;
-        if (Paths(copy, static (original, other) => original.IsShared && other?.IsShared != true) is { Length: > 0 } shared)
+        if (JoinMatchingPaths(copy, static (original, other) => original.IsShared && other?.IsShared != true) is { Length: > 0 } shared)
         {
             return $"A JSON round trip would duplicate an object that is referenced twice, once in {shared}. "
                 + "Replace one reference with the object's ID, or make the object an immutable record.";
         }
-        foreach ((PathNode original, PathNode other) in Changes(copy))
+        foreach ((FieldSummary original, FieldSummary other) in FindDifferingNodes(copy))
         {
             if (original.Types.Except(other.Types).FirstOrDefault() is { } lost && other.Types.Except(original.Types).Any())
             {
-                return $"{original.Path} holds a {JsonCoverage.NameOf(lost)}, which JSON would deserialize as a "
-                    + $"{JsonCoverage.NameOf(other.Types.Except(original.Types).First())}. Declare the member with the type that it holds.";
+                return $"{original.Path} holds a {JsonRoundTripValidator.NameOf(lost)}, which JSON would deserialize as a "
+                    + $"{JsonRoundTripValidator.NameOf(other.Types.Except(original.Types).First())}. Declare the member with the type that it holds.";
             }
         }
-        PathNode deepest = Changes(copy)[^1].Own;
+        FieldSummary deepest = FindDifferingNodes(copy)[^1].Own;
         return FindLostComparers(copy) ?? $"A JSON round trip would change the value of {deepest.Path}. "
-            + (deepest.Types.Any(JsonCoverage.IsStack)
+            + (deepest.Types.Any(JsonRoundTripValidator.IsStack)
                 ? "JSON reverses a stack: use a List<T>."
                 : "Store the value in a public property with get and set of an ordinary class, and check any converter, setter or "
                     + "initializer that changes it. Mark a cache [JsonIgnore].");
     }
 
     /// <summary>Returns the path of the innermost member in which the two states differ.</summary>
-    public string FindChange(StateFingerprint other) => Changes(other) is [.., var deepest] ? deepest.Own.Path : _nodes.Values.First().Path;
+    public string FindDifferingPath(StateFingerprint other) =>
+        FindDifferingNodes(other) is [.., var deepest] ? deepest.Own.Path : _nodes.Values.First().Path;
 
     private static ulong Mix(ulong hash, ulong value)
     {
@@ -95,17 +97,17 @@ internal sealed class StateFingerprint
     };
 
     // Returns the members that differ, from the outermost to the innermost.
-    private (PathNode Own, PathNode Other)[] Changes(StateFingerprint copy) =>
+    private (FieldSummary Own, FieldSummary Other)[] FindDifferingNodes(StateFingerprint copy) =>
     [
-        .. _nodes.Where(node => copy._nodes.TryGetValue(node.Key, out PathNode? other) && other.HashSum != node.Value.HashSum)
+        .. _nodes.Where(node => copy._nodes.TryGetValue(node.Key, out FieldSummary? other) && other.HashSum != node.Value.HashSum)
             .Select(node => (Own: node.Value, copy._nodes[node.Key])).OrderBy(static pair => pair.Own.Depth),
     ];
 
-    private string Paths(StateFingerprint copy, Func<PathNode, PathNode?, bool> predicate) => string.Join(", ", _nodes
+    private string JoinMatchingPaths(StateFingerprint copy, Func<FieldSummary, FieldSummary?, bool> predicate) => string.Join(", ", _nodes
         .Where(node => predicate(node.Value, copy._nodes.GetValueOrDefault(node.Key))).Select(static node => node.Value.Path)
         .Distinct().Order(StringComparer.Ordinal));
 
-    private ulong Visit(object? value, PathNode node, bool isReadOnlyView)
+    private ulong Visit(object? value, FieldSummary node, bool isReadOnlyView)
     {
         if (value is null)
             return 0;
@@ -116,9 +118,9 @@ internal sealed class StateFingerprint
         if (type != node.LastType)
             node.Types.Add(node.LastType = type);
         ulong hash = (uint)type.GetHashCode();
-        if (layout.IsPlatformValue || value is string or Enum)
+        if (layout.IsFrameworkValue || value is string or Enum)
             return Mix(hash, HashValue(value));
-        if (layout.HasIdentity && value is not Array { Length: 0 } && IsSharedMutable(value, !isReadOnlyView))
+        if (layout.HasReferenceIdentity && value is not Array { Length: 0 } && IsSharedMutable(value, !isReadOnlyView))
         {
             node.IsShared = true;
             return 1;
@@ -126,29 +128,29 @@ internal sealed class StateFingerprint
         if (value is byte[] or ReadOnlyMemory<byte> or Memory<byte>)
             return Mix(hash, HashBytes((value as ReadOnlyMemory<byte>? ?? value as Memory<byte>? ?? (byte[])value).Span));
         System.Runtime.CompilerServices.RuntimeHelpers.EnsureSufficientExecutionStack();
-        foreach (TypeLayout.FieldAccessor part in layout.Fields)
+        foreach (TypeLayout.FieldAccessor accessor in layout.Fields)
         {
-            ref PathNode? existing = ref CollectionsMarshal.GetValueRefOrAddDefault(_nodes, part, out _);
-            PathNode inner = existing ??= new PathNode($"{node.Path}.{part.Name}", node.Depth + 1);
-            ulong fieldHash = Visit(part.Get(value), inner, part.IsReadOnlyView);
+            ref FieldSummary? existing = ref CollectionsMarshal.GetValueRefOrAddDefault(_nodes, accessor, out _);
+            FieldSummary inner = existing ??= new FieldSummary($"{node.Path}.{accessor.Name}", node.Depth + 1);
+            ulong fieldHash = Visit(accessor.Get(value), inner, accessor.IsReadOnlyView);
             inner.HashSum += Mix(0, fieldHash);
             hash = Mix(hash, fieldHash);
         }
         return layout.IsCollection && !layout.IsUninitialized(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, node)) : hash;
     }
 
-    private ulong VisitItems(IEnumerable items, TypeLayout layout, PathNode node)
+    private ulong VisitItems(IEnumerable items, TypeLayout layout, FieldSummary node)
     {
         ulong hash = 0;
         if (items is IDictionary map)
         {
             for (IDictionaryEnumerator entry = map.GetEnumerator(); entry.MoveNext();)
-                Add(Mix(Visit(entry.Key, node, isReadOnlyView: false), Visit(entry.Value, node, layout.HasShareableItems)));
+                Add(Mix(Visit(entry.Key, node, isReadOnlyView: false), Visit(entry.Value, node, layout.HasReadOnlyItems)));
         }
         else
         {
             foreach (object? item in items)
-                Add(Visit(item, node, layout.HasShareableItems));
+                Add(Visit(item, node, layout.HasReadOnlyItems));
         }
         if (layout.ComparerOf(items) is not { } comparer)
             return hash;
@@ -166,7 +168,7 @@ internal sealed class StateFingerprint
     }
 
     /// <summary>Aggregates all values of one field. The path is the first one by which the field was reached.</summary>
-    private sealed class PathNode(string path, int depth)
+    private sealed class FieldSummary(string path, int depth)
     {
         public string Path => path;
 

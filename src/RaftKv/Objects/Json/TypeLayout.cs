@@ -15,10 +15,10 @@ namespace RaftKv.Objects;
 [UnconditionalSuppressMessage("Trimming", "IL2072", Justification = "An instance of the type exists.")]
 internal sealed class TypeLayout
 {
-    private static readonly string[] UnorderedNames =
+    private static readonly string[] UnorderedCollectionNames =
         ["Dictionary`2", "HashSet`1", "ConcurrentDictionary`2", "ImmutableDictionary`2", "ImmutableHashSet`1", "Hashtable"];
 
-    private readonly PropertyInfo? _comparer;
+    private readonly PropertyInfo? _comparerProperty;
     private readonly bool _isImmutableArray;
 
     [DynamicDependency("Comparer", typeof(Dictionary<,>)), DynamicDependency("Comparer", typeof(ConcurrentDictionary<,>))]
@@ -26,33 +26,35 @@ internal sealed class TypeLayout
     public TypeLayout(object sample, JsonSerializerOptions options)
     {
         Type type = Type = sample.GetType();
-        Type? collection = CollectionBase(type);
+        Type? collection = FindCollectionBaseType(type);
         // .NET types are hashed by value. They may cache computed results in fields, so the fields of equal values could differ.
-        IsPlatformValue = collection is null && !type.IsGenericType && type.Namespace?.Split('.')[0] == nameof(System)
+        IsFrameworkValue = collection is null && !type.IsGenericType && type.Namespace?.Split('.')[0] == nameof(System)
             && (type.IsValueType || sample.ToString() != type.ToString());
-        FieldInfo[] fields = IsPlatformValue ? [] : [.. JsonCoverage.StoredFields(type, collection)];
+        FieldInfo[] fields = IsFrameworkValue ? [] : [.. JsonRoundTripValidator.StoredFields(type, collection)];
         bool isImmutable = collection is null
-            ? type.IsValueType || IsPlatformValue || (fields.All(static field => field.IsInitOnly) && HasValueEquality(type))
+            ? type.IsValueType || IsFrameworkValue || (fields.All(static field => field.IsInitOnly) && HasValueEquality(type))
             : collection.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen";
-        HasIdentity = !isImmutable || sample is System.Text.Json.Nodes.JsonNode;
+        HasReferenceIdentity = !isImmutable || sample is System.Text.Json.Nodes.JsonNode;
         Fields = [.. fields.Select(
-            field => new FieldAccessor(JsonCoverage.PropertyNameOf(field.Name), field.GetValue, IsShareable(field.FieldType, isImmutable)))];
-        if (!RuntimeFeature.IsDynamicCodeSupported && !IsPlatformValue && options.TryGetTypeInfo(type, out JsonTypeInfo? info))
+            field =>
+                new FieldAccessor(JsonRoundTripValidator.PropertyNameOf(field.Name), field.GetValue, IsReadOnlyType(field.FieldType, isImmutable)))];
+        if (!RuntimeFeature.IsDynamicCodeSupported && !IsFrameworkValue && options.TryGetTypeInfo(type, out JsonTypeInfo? info))
         {
             Fields = [.. Fields, .. info.Properties.Where(
-                property => JsonCoverage.RoundTrips(property, info) && !Fields.Any(part => part.Name == NameOf(property)))
-                .Select(property => new FieldAccessor(NameOf(property), property.Get!, IsShareable(property.PropertyType, isImmutable)))];
-            HasIdentity &= fields.Length > 0 || collection is not null || !HasValueEquality(type);
+                property => JsonRoundTripValidator.RoundTrips(property, info) && !Fields.Any(accessor => accessor.Name == NameOf(property)))
+                .Select(property => new FieldAccessor(NameOf(property), property.Get!, IsReadOnlyType(property.PropertyType, isImmutable)))];
+            HasReferenceIdentity &= fields.Length > 0 || collection is not null || !HasValueEquality(type);
         }
         if (collection is null)
             return;
-        (IsCollection, IsUnordered) = (true, UnorderedNames.Contains(collection.Name));
-        HasShareableItems = (collection.GetElementType() ?? collection.GenericTypeArguments.LastOrDefault()) is { } item && IsShareable(item, false);
+        (IsCollection, IsUnordered) = (true, UnorderedCollectionNames.Contains(collection.Name));
+        HasReadOnlyItems = (collection.GetElementType() ?? collection.GenericTypeArguments.LastOrDefault()) is { } item
+            && IsReadOnlyType(item, false);
         IsPlainCollection = collection == type && (type.IsArray || type.Name.StartsWith('<') || (type.IsGenericType
             && type.GetGenericTypeDefinition() is var definition
             && (definition == typeof(List<>) || definition == typeof(ImmutableArray<>) || definition == typeof(ImmutableList<>))));
         _isImmutableArray = type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ImmutableArray<>);
-        _comparer = Array.Find(type.GetProperties(), static property => property.Name is "Comparer" or "KeyComparer");
+        _comparerProperty = Array.Find(type.GetProperties(), static property => property.Name is "Comparer" or "KeyComparer");
     }
 
     public Type Type { get; }
@@ -60,10 +62,10 @@ internal sealed class TypeLayout
     /// <summary>The fields, except those of a .NET collection base class and those marked [JsonIgnore].</summary>
     public FieldAccessor[] Fields { get; }
 
-    public bool IsPlatformValue { get; }
+    public bool IsFrameworkValue { get; }
 
     /// <summary>Whether reference identity matters: commands could distinguish one shared instance from two equal instances.</summary>
-    public bool HasIdentity { get; }
+    public bool HasReferenceIdentity { get; }
 
     public bool IsCollection { get; }
 
@@ -72,10 +74,10 @@ internal sealed class TypeLayout
     /// <summary>Whether the type is indistinguishable from any other list when it is accessed through a read-only interface.</summary>
     public bool IsPlainCollection { get; }
 
-    public bool HasShareableItems { get; }
+    public bool HasReadOnlyItems { get; }
 
     /// <summary>Returns the nearest class in the hierarchy that is a .NET or compiler-generated collection, or null if there is none.</summary>
-    public static Type? CollectionBase(Type? type)
+    public static Type? FindCollectionBaseType(Type? type)
     {
         while (type is not null && !(type.IsAssignableTo(typeof(IEnumerable)) && (type.IsArray
             || type.Name.StartsWith("<>z__", StringComparison.Ordinal)
@@ -92,9 +94,9 @@ internal sealed class TypeLayout
     public bool IsUninitialized(object collection) => _isImmutableArray && collection.Equals(RuntimeHelpers.GetUninitializedObject(Type));
 
     /// <summary>Returns a key that is equal for equivalent comparers, or null if the collection has no comparer.</summary>
-    public object? ComparerOf(object collection) => _comparer?.GetValue(collection) switch
+    public object? ComparerOf(object collection) => _comparerProperty?.GetValue(collection) switch
     {
-        StringComparer comparer when comparer.Equals(StringComparer.Ordinal) && _comparer.PropertyType == typeof(IEqualityComparer<string>) =>
+        StringComparer comparer when comparer.Equals(StringComparer.Ordinal) && _comparerProperty.PropertyType == typeof(IEqualityComparer<string>) =>
             EqualityComparer<string>.Default.GetType(),
         StringComparer comparer => comparer,
         var other => other?.GetType(),
@@ -105,7 +107,7 @@ internal sealed class TypeLayout
         || type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType is { } declaring && declaring != typeof(object);
 
     // Arrays in an immutable record count as read-only, because a `with` expression routinely shares them between copies.
-    private static bool IsShareable(Type declared, bool isOwnerImmutable) => (declared.IsArray && isOwnerImmutable)
+    private static bool IsReadOnlyType(Type declared, bool isOwnerImmutable) => (declared.IsArray && isOwnerImmutable)
         || (declared is { IsInterface: true, Namespace: "System.Collections.Generic" }
             && (declared.Name.StartsWith("IReadOnly", StringComparison.Ordinal) || declared.Name == "IEnumerable`1"));
 

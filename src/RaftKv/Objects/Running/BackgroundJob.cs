@@ -5,10 +5,10 @@ namespace RaftKv.Objects;
 /// <summary>Runs one kind of background work for a replica, one run at a time and with a pause between starts. Not thread-safe.</summary>
 /// <param name="host">The store.</param>
 /// <param name="name">The object's name.</param>
-/// <param name="action">Describes the work for log messages, such as "store a snapshot".</param>
+/// <param name="description">Describes the work for log messages, such as "store a snapshot".</param>
 /// <param name="interval">The minimum time between two starts.</param>
 /// <param name="onSuccess">Called after a successful run. If it is set, the pause applies only after a failure.</param>
-internal sealed class BackgroundJob(ObjectHost host, string name, string action, TimeSpan interval, Action? onSuccess = null)
+internal sealed class BackgroundJob(ObjectHostServices host, string name, string description, TimeSpan interval, Action? onSuccess = null)
 {
     private volatile bool _isRunning;
     private long? _startedAt;
@@ -16,7 +16,7 @@ internal sealed class BackgroundJob(ObjectHost host, string name, string action,
 
     public bool IsRunning => _isRunning;
 
-    public bool IsReady => !IsRunning && (_startedAt is not { } started || host.Node.Time.GetElapsedTime(started) >= interval);
+    public bool CanStart => !IsRunning && (_startedAt is not { } started || host.Node.Time.GetElapsedTime(started) >= interval);
 
     /// <summary>Starts the work. A failure is logged, and the caller restarts the work if it is still due.</summary>
     public void Start(Func<Task> work)
@@ -27,7 +27,7 @@ internal sealed class BackgroundJob(ObjectHost host, string name, string action,
 
     private async Task RunAsync(Func<Task> work)
     {
-        BackgroundTrace.Suppress();
+        TraceSuppressor.Suppress();
         try
         {
             await work().InPlace();
@@ -40,7 +40,7 @@ internal sealed class BackgroundJob(ObjectHost host, string name, string action,
             // Do not log warnings and faults here. They were logged where they occurred.
             bool isAlreadyLogged = failure is InvalidOperationException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted };
             if (!isAlreadyLogged && failure.Message != _lastFailure)
-                ObjectLog.UpkeepFailed(host.Logger, name, action, failure.Message);
+                ObjectLogMessages.UpkeepFailed(host.Logger, name, description, failure.Message);
             _lastFailure = failure.Message;
             _isRunning = false;
         }

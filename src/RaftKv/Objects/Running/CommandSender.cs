@@ -8,13 +8,13 @@ namespace RaftKv.Objects;
 /// Writes the commands of one replica to the store in call order. One write is in flight at a time, and batches the commands that arrived during the
 /// previous one. The store applies each write once, even if it is retried.
 /// </summary>
-internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, ReplicaRoster roster)
+internal sealed class CommandSender<TState>(ObjectHostServices host, ObjectKeyLayout keys, ReplicaRoster roster)
 {
     private const int EntryBytesTarget = 128 * 1024;
-    private const int LengthBytesMax = 4;
+    private const int LengthPrefixBytesMax = 4;
 
     // The bytes that the condition on the declarations adds to a request.
-    private const int GuardBytesMax = 192;
+    private const int ConditionBytesMax = 192;
     private const int AttemptsMax = 16;
 
     // Calls beyond these limits are rejected as busy.
@@ -22,12 +22,12 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     private const long BytesMax = 32 * 1024 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly Queue<ObjectCall<TState>> _queued = new();
+    private readonly Queue<PendingObjectCall<TState>> _queued = new();
     private readonly SortedDictionary<long, SentEntry> _sent = [];
     private long _lastId = roster.ReplicaId;
     private int _callCount;
     private long _bytes;
-    private SentEntry? _applying;
+    private SentEntry? _applyingEntry;
     private bool _isSending;
     private bool _isStarted;
     private RaftKvException? _stopReason;
@@ -36,7 +36,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     public bool HasCalls => Volatile.Read(ref _callCount) > 0;
 
     /// <summary>Queues a call, or fails it immediately if the sender is stopped or full.</summary>
-    public void Add(ObjectCall<TState> call)
+    public void Add(PendingObjectCall<TState> call)
     {
         call.StartedAt = host.Node.Time.GetTimestamp();
         RaftKvException? refusal;
@@ -58,7 +58,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     /// <summary>Writes a migration, ahead of the calls that wait for <see cref="Start"/>.</summary>
     public async Task MigrateAsync(int version)
     {
-        ObjectCall<TState, bool> call = new(null, static (_, _) => true, TaskCreationOptions.None) { Version = version };
+        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, TaskCreationOptions.None) { MigrationVersion = version };
         SentEntry sent;
         lock (_lock)
         {
@@ -97,22 +97,22 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     /// replica.
     /// </summary>
     /// <param name="id">The entry's ID, or null when the replica has finished applying.</param>
-    public List<ObjectCall<TState>>? MarkApplying(long? id)
+    public List<PendingObjectCall<TState>>? MarkApplying(long? id)
     {
         lock (_lock)
-            return (_applying = id is null ? null : _sent.GetValueOrDefault(id.Value))?.Calls;
+            return (_applyingEntry = id is null ? null : _sent.GetValueOrDefault(id.Value))?.Calls;
     }
 
     /// <summary>
     /// Removes and returns an entry's calls, for the caller to complete. Returns null if another replica sent the entry or the calls have failed.
     /// </summary>
-    public List<ObjectCall<TState>>? Take(long id)
+    public List<PendingObjectCall<TState>>? TakeCalls(long id)
     {
         lock (_lock)
         {
             if (!_sent.Remove(id, out SentEntry? sent))
                 return null;
-            foreach (ObjectCall<TState> call in sent.Calls)
+            foreach (PendingObjectCall<TState> call in sent.Calls)
                 AdjustCounts(call, -1);
             return sent.Calls;
         }
@@ -126,28 +126,28 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     }
 
     /// <summary>Fails the calls that have timed out.</summary>
-    /// <param name="reason">Creates the error for calls that were never sent.</param>
-    public void Expire(Func<RaftKvException> reason)
+    /// <param name="createError">Creates the error for calls that were never sent.</param>
+    public void FailTimedOutCalls(Func<RaftKvException> createError)
     {
-        List<ObjectCall<TState>> unsent = [];
+        List<PendingObjectCall<TState>> unsent = [];
         long[] unapplied;
-        ObjectCall<TState>[] overdue;
+        PendingObjectCall<TState>[] overdue;
         lock (_lock)
         {
-            while (_queued.TryPeek(out ObjectCall<TState>? call) && HasTimedOut(call.StartedAt))
+            while (_queued.TryPeek(out PendingObjectCall<TState>? call) && HasTimedOut(call.StartedAt))
                 unsent.Add(AdjustCounts(_queued.Dequeue(), -1));
-            _applying?.WrittenAt = host.Node.Time.GetTimestamp();
-            _applying?.Calls.ForEach(call => call.StartedAt = host.Node.Time.GetTimestamp());
+            _applyingEntry?.WrittenAt = host.Node.Time.GetTimestamp();
+            _applyingEntry?.Calls.ForEach(call => call.StartedAt = host.Node.Time.GetTimestamp());
             overdue = [.. _sent.Values.SelectMany(static sent => sent.Calls).Where(IsOverdue)];
             unapplied = [.. _sent.Where(sent => sent.Value.WrittenAt is { } writtenAt && HasTimedOut(writtenAt)).Select(static sent => sent.Key)];
         }
-        unsent.ForEach(call => call.CompleteWith(reason()));
+        unsent.ForEach(call => call.CompleteWith(createError()));
         foreach (long id in unapplied)
         {
             string message = $"The command is stored, but this replica of '{keys.Name}' did not learn in time whether it succeeded.";
             Fail(id, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         }
-        foreach (ObjectCall<TState> call in overdue)
+        foreach (PendingObjectCall<TState> call in overdue)
         {
             string message = $"The deadline passed; the command for '{keys.Name}' may still take effect.";
             call.CompleteWith(new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
@@ -157,12 +157,12 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     /// <summary>Fails all pending calls, and rejects new ones until <see cref="Resume"/>.</summary>
     public void Stop(RaftKvException reason)
     {
-        List<ObjectCall<TState>> unsent = [];
+        List<PendingObjectCall<TState>> unsent = [];
         long[] sent;
         lock (_lock)
         {
             _stopReason = reason;
-            while (_queued.TryDequeue(out ObjectCall<TState>? call))
+            while (_queued.TryDequeue(out PendingObjectCall<TState>? call))
                 unsent.Add(AdjustCounts(call, -1));
             sent = [.. _sent.Keys];
         }
@@ -189,14 +189,14 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
 
     private async Task SendAsync()
     {
-        while (TakeNext() is { } sent)
+        while (TakeNextBatch() is { } sent)
         {
             await WriteAsync(sent).InPlace();
             // Calls that have already waited stay in the queue while there is no leader, so that they time out as not applied.
             while (HasCalls && host.Node is { Leader: null, Status.StopReason: null })
             {
-                Task waited = await Task.WhenAny(host.Node.WaitForLeaderAsync()).InPlace();
-                if (waited.Exception?.InnerException is not RaftKvException { Error: RaftKvError.NoLeader })
+                Task leaderWait = await Task.WhenAny(host.Node.WaitForLeaderAsync()).InPlace();
+                if (leaderWait.Exception?.InnerException is not RaftKvException { Error: RaftKvError.NoLeader })
                     break;
             }
         }
@@ -228,29 +228,30 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     private async ValueTask AppendAsync(SentEntry sent)
     {
         // All attempts use one key. If this member's store has diverged, an attempt may fail here although the other members have applied it.
-        byte[] key = keys.Entry(host.Signal.Revision, sent.Id);
+        byte[] key = keys.EntryKey(host.Signal.Revision, sent.Id);
         for (int attempt = 0; attempt < AttemptsMax; attempt++)
         {
-            RosterView view = roster.Current;
+            ReplicaRosterView view = roster.Current;
             if (view.HasOtherBuilds)
-                await new ReadThread(host.Node, default);
+                await new ReadThreadAwaitable(host.Node, default);
             if (BuildEntry(sent, view) is not { } entry)
                 return;
             lock (_lock)
                 sent.Key = key;
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
             // The snapshot of a checkpoint replaces the commands before it.
-            using ReserveScope? reserve =
-                entry is { IsCheckpoint: true, PreviousCheckpoint: > ObjectEntry.HashRequest or ObjectEntry.SnapshotRequest }
-                    ? new(ReserveUse.Step)
+            using SpaceReserveScope? reserve =
+                entry is { IsCheckpoint: true, PreviousCheckpoint: > ObjectLogEntry.HashRequest or ObjectLogEntry.SnapshotRequest }
+                    ? new(SpaceReserveUse.CleanupStep)
                     : null;
-            Compare isNew = Compare.Version(KeyRange.Single(key)).Equal(0);
-            Transaction guarded = value.Length > host.PayloadBytesMax - GuardBytesMax
-                ? Transaction.When(isNew)
-                : Transaction.When(isNew, Compare.ModRevision(keys.Declarations).Less(view.Revision + 1));
-            if (!(await host.TransactAsync(guarded.Then(Operation.Put(key, value), Operation.Put(keys.Counter.Start, default))).InPlace()).Succeeded)
+            Compare keyIsAbsent = Compare.Version(KeyRange.Single(key)).Equal(0);
+            Transaction guarded = value.Length > host.PayloadBytesMax - ConditionBytesMax
+                ? Transaction.When(keyIsAbsent)
+                : Transaction.When(keyIsAbsent, Compare.ModRevision(keys.Declarations).Less(view.Revision + 1));
+            if (!(await host.TransactAsync(guarded.Then(Operation.Put(key, value), Operation.Put(keys.EntryCounterKey.Start, default))).InPlace())
+                .Succeeded)
             {
-                await new ReadThread(host.Node, default);
+                await new ReadThreadAwaitable(host.Node, default);
                 roster.Refresh();
                 continue;
             }
@@ -262,15 +263,17 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     }
 
     // Fails the calls that a running replica could not read, and builds an entry from the rest. Returns null if no call remains.
-    private ObjectEntry? BuildEntry(SentEntry sent, RosterView view)
+    private ObjectLogEntry? BuildEntry(SentEntry sent, ReplicaRosterView view)
     {
-        ObjectCall<TState>[] calls;
+        PendingObjectCall<TState>[] calls;
         lock (_lock)
             calls = _sent.ContainsKey(sent.Id) ? [.. sent.Calls] : [];
-        Dictionary<ObjectCall<TState>, string> refused = [];
-        foreach (ObjectCall<TState> call in view.HasOtherBuilds ? calls : [])
+        Dictionary<PendingObjectCall<TState>, string> refused = [];
+        foreach (PendingObjectCall<TState> call in view.HasOtherBuilds ? calls : [])
         {
-            if ((call.Command is { } command ? roster.FindRefusal(view, command) : roster.FindRefusal(view, call.Version)) is { } reason)
+            if ((call.Command is { } command
+                ? roster.FindIncompatibility(view, command)
+                : roster.FindIncompatibility(view, call.MigrationVersion)) is { } reason)
                 refused[call] = reason;
         }
         if (refused.Count > 0)
@@ -280,37 +283,42 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
                 if (!_sent.ContainsKey(sent.Id))
                     return null;
                 sent.Calls.RemoveAll(refused.ContainsKey);
-                foreach (ObjectCall<TState> call in refused.Keys)
+                foreach (PendingObjectCall<TState> call in refused.Keys)
                     AdjustCounts(call, -1);
                 if ((calls = [.. sent.Calls]).Length == 0)
                     _sent.Remove(sent.Id);
             }
-            foreach ((ObjectCall<TState> call, string reason) in refused)
+            foreach ((PendingObjectCall<TState> call, string reason) in refused)
                 call.CompleteWith(new RaftKvException(reason, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotActive });
         }
         return calls switch
         {
             [] => null,
-            [{ Command: null } single] => new ObjectEntry { Commands = [], PreviousCheckpoint = single.Revision, Version = single.Version },
-            _ => new ObjectEntry { Commands = Array.ConvertAll(calls, static call => (ReadOnlyMemory<byte>)call.Command) },
+            [{ Command: null } single] => new ObjectLogEntry
+            {
+                Commands = [],
+                PreviousCheckpoint = single.Revision,
+                MigrationVersion = single.MigrationVersion,
+            },
+            _ => new ObjectLogEntry { Commands = Array.ConvertAll(calls, static call => (ReadOnlyMemory<byte>)call.Command) },
         };
     }
 
     // Takes the next batch of commands, or a single checkpoint. If the queue is empty, clears _isSending and returns null.
-    private SentEntry? TakeNext()
+    private SentEntry? TakeNextBatch()
     {
         lock (_lock)
         {
-            List<ObjectCall<TState>> calls = [];
-            long bytesLeft = Math.Min(EntryBytesTarget, host.PayloadBytesMax - GuardBytesMax);
-            while (_isStarted && _queued.TryPeek(out ObjectCall<TState>? call))
+            List<PendingObjectCall<TState>> calls = [];
+            long bytesLeft = Math.Min(EntryBytesTarget, host.PayloadBytesMax - ConditionBytesMax);
+            while (_isStarted && _queued.TryPeek(out PendingObjectCall<TState>? call))
             {
                 if (call.IsCompleted)
                 {
                     AdjustCounts(_queued.Dequeue(), -1);
                     continue;
                 }
-                bytesLeft -= call.Command is { } command ? command.Length + LengthBytesMax : int.MaxValue;
+                bytesLeft -= call.Command is { } command ? command.Length + LengthPrefixBytesMax : int.MaxValue;
                 if (bytesLeft < 0 && calls.Count > 0)
                     break;
                 calls.Add(_queued.Dequeue());
@@ -322,11 +330,11 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
 
     private void Fail(long id, Exception failure)
     {
-        foreach (ObjectCall<TState> call in Take(id) ?? [])
+        foreach (PendingObjectCall<TState> call in TakeCalls(id) ?? [])
             call.CompleteWith(failure is RaftKvException error ? CopyError(error, error.Outcome) : failure);
     }
 
-    private ObjectCall<TState> AdjustCounts(ObjectCall<TState> call, int sign)
+    private PendingObjectCall<TState> AdjustCounts(PendingObjectCall<TState> call, int sign)
     {
         (_callCount, _bytes) = (_callCount + sign, _bytes + (sign * (call.Command?.Length ?? 0)));
         return call;
@@ -335,18 +343,18 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     private bool HasTimedOut(long since) => host.Node.Time.GetElapsedTime(since) > host.RequestTimeout;
 
     // The margin lets a write that was sent at once report its own failure, whose outcome may be more precise.
-    private bool IsOverdue(ObjectCall<TState> call) =>
+    private bool IsOverdue(PendingObjectCall<TState> call) =>
         call is { Command: not null, IsCompleted: false } && host.Node.Time.GetElapsedTime(call.StartedAt) > host.RequestTimeout * 1.05;
 
     private RaftKvException BusyError() =>
         new($"Too many commands are waiting for the replicated object '{keys.Name}'; try again.",
             WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
 
-    private sealed class SentEntry(long id, List<ObjectCall<TState>> calls)
+    private sealed class SentEntry(long id, List<PendingObjectCall<TState>> calls)
     {
         public long Id => id;
 
-        public List<ObjectCall<TState>> Calls => calls;
+        public List<PendingObjectCall<TState>> Calls => calls;
 
         public ReadOnlyMemory<byte> Key { get; set; }
 

@@ -12,7 +12,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private const long LowSpaceLogBytesMin = 64 * 1024;
 
     // The overhead of an entry, in addition to its value.
-    private const int EntryBytes = 128;
+    private const int EntryOverheadBytes = 128;
 
     // The maximum average write rate of snapshots that are triggered by time alone.
     private const double BytesPerSecondMax = 100_000;
@@ -23,17 +23,17 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private static readonly TimeSpan IntervalMax = TimeSpan.FromHours(1);
 
     // During an erasure, entries are kept only this long. A caller on a replica that is further behind loses its command's result.
-    private static readonly TimeSpan ErasureDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetentionDuringErasure = TimeSpan.FromSeconds(1);
 
     // Followers wait this much longer, so that the leader does the work if it runs the object.
     public static readonly TimeSpan FollowerDelay = TimeSpan.FromSeconds(3);
 
-    private readonly Queue<(long Revision, long SeenAt)> _snapshots = new();
+    private readonly Queue<(long Revision, long SeenAt)> _pendingTruncations = new();
     private TimeSpan _interval = IntervalMin;
     private long _checkpointAt = time.GetTimestamp();
     private long _logBytes;
     private long _stateBytes;
-    private long _lastCommand;
+    private long _lastCommandRevision;
     private long _snapshotRevision;
     private bool _isRequested;
 
@@ -47,7 +47,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
         _logBytes >= Math.Min(Math.Max(LogBytesMin, _stateBytes), Math.Max(Math.Max(LowSpaceLogBytesMin, _stateBytes / 8), freeBytes - _stateBytes));
 
     /// <summary>The revision of the newest entry with commands; 0 if the loaded snapshot includes all.</summary>
-    public long LastCommand => _lastCommand;
+    public long LastCommandRevision => _lastCommandRevision;
 
     /// <summary>Makes a snapshot due at once.</summary>
     public void Request() => _isRequested = true;
@@ -62,11 +62,12 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     {
         // Keep the pending truncations unless the revision went back. Otherwise a replica that reloads often would never delete entries.
         if (revision < _snapshotRevision)
-            _snapshots.Clear();
-        (_snapshotRevision, _logBytes, _stateBytes, _lastCommand, _isRequested) = (0, 0, 0, 0, false);
+            _pendingTruncations.Clear();
+        (_snapshotRevision, _logBytes, _stateBytes, _lastCommandRevision, _isRequested) = (0, 0, 0, 0, false);
     }
 
-    public void OnCommands(KeyValue entry) => (_lastCommand, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryBytes);
+    public void OnCommands(KeyValue entry) =>
+        (_lastCommandRevision, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryOverheadBytes);
 
     // The interval doubles even if the snapshot fails, because each failed checkpoint stays in the log and is replayed at every start.
     public void OnCheckpoint()
@@ -80,26 +81,26 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
         if (header.Revision == _snapshotRevision)
             return;
         (_snapshotRevision, _stateBytes) = (header.Revision, header.Length);
-        _snapshots.Enqueue((header.Revision, time.GetTimestamp()));
+        _pendingTruncations.Enqueue((header.Revision, time.GetTimestamp()));
     }
 
     /// <summary>Returns the time until the next snapshot is due. Zero or less means that it is due now.</summary>
     public TimeSpan TimeUntilSnapshot(bool isLeader) => _isRequested ? TimeSpan.Zero
-        : _lastCommand <= _snapshotRevision ? TimeSpan.MaxValue
+        : _lastCommandRevision <= _snapshotRevision ? TimeSpan.MaxValue
         : TimeSpan.FromSeconds(Math.Max(_interval.TotalSeconds, _stateBytes / BytesPerSecondMax)) - Elapsed(_checkpointAt, isLeader);
 
     /// <summary>Whether entries wait to be deleted.</summary>
-    public bool HasTruncations => _snapshots.Count > 0;
+    public bool HasPendingTruncations => _pendingTruncations.Count > 0;
 
     /// <summary>Returns the revision up to which entries may be deleted now, or 0 if nothing new is due.</summary>
     /// <param name="isLeader">Whether this member is the leader.</param>
     /// <param name="isErasing">Whether an erasure waits for the deletion.</param>
-    public long TakeTruncation(bool isLeader, bool isErasing)
+    public long TakeDueTruncationRevision(bool isLeader, bool isErasing)
     {
-        TimeSpan retention = isErasing && ErasureDelay < requestTimeout ? ErasureDelay : requestTimeout;
+        TimeSpan retention = isErasing && RetentionDuringErasure < requestTimeout ? RetentionDuringErasure : requestTimeout;
         long revision = 0;
-        while (_snapshots.TryPeek(out (long Revision, long SeenAt) oldest) && Elapsed(oldest.SeenAt, isLeader) >= retention)
-            revision = _snapshots.Dequeue().Revision;
+        while (_pendingTruncations.TryPeek(out (long Revision, long SeenAt) oldest) && Elapsed(oldest.SeenAt, isLeader) >= retention)
+            revision = _pendingTruncations.Dequeue().Revision;
         return revision;
     }
 

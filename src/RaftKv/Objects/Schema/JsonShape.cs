@@ -76,10 +76,10 @@ internal sealed class JsonShape
     }
 
     /// <summary>Returns the child for a path step in the format of <see cref="Children"/>, or null if there is none.</summary>
-    public JsonShape? Child(string step) => step[0] switch
+    public JsonShape? Child(string pathSegment) => pathSegment[0] switch
     {
-        '.' => Members?.GetValueOrDefault(step[1..]),
-        '(' => Derived?.GetValueOrDefault(step[1..^1]),
+        '.' => Members?.GetValueOrDefault(pathSegment[1..]),
+        '(' => Derived?.GetValueOrDefault(pathSegment[1..^1]),
         _ => Items,
     };
 
@@ -88,12 +88,12 @@ internal sealed class JsonShape
         Children().SelectMany(child => child.Shape.PairWith(other?.Target.Child(child.Step), path + child.Step)).Prepend((path, this, other));
 
     /// <summary>Resolves <see cref="Up"/> in the whole tree.</summary>
-    public void Link(List<JsonShape> ancestors)
+    public void ResolveRecursiveShapes(List<JsonShape> ancestors)
     {
         _target = Up > 0 && Up <= ancestors.Count ? ancestors[^Up] : null;
         ancestors.Add(this);
         foreach ((_, JsonShape child) in Children())
-            child.Link(ancestors);
+            child.ResolveRecursiveShapes(ancestors);
         ancestors.RemoveAt(ancestors.Count - 1);
     }
 }

@@ -27,7 +27,7 @@ internal sealed class ObjectSchema
         {
             using DeflateStream json = new(new MemoryStream(bytes.ToArray()), CompressionMode.Decompress);
             return (JsonSerializer.Deserialize(json, SchemaJson.Default.ObjectSchema)
-                ?? throw new JsonException("The schema is the JSON value null.")).Link();
+                ?? throw new JsonException("The schema is the JSON value null.")).ResolveRecursiveShapes();
         }
         catch (JsonException malformed)
         {
@@ -43,10 +43,10 @@ internal sealed class ObjectSchema
         return bytes.ToArray();
     }
 
-    public ObjectSchema Link()
+    public ObjectSchema ResolveRecursiveShapes()
     {
-        State.Link([]);
-        Commands.Link([]);
+        State.ResolveRecursiveShapes([]);
+        Commands.ResolveRecursiveShapes([]);
         return this;
     }
 
@@ -79,29 +79,31 @@ internal sealed class ObjectSchema
     /// <summary>Returns the stored schema extended by this one; null if it already covers this one.</summary>
     public ObjectSchema? Extend(ObjectSchema? stored)
     {
-        ObjectSchema union = stored is null ? new ObjectSchema { Name = Name } : Read(stored.Write());
-        union.Generation++;
+        ObjectSchema merged = stored is null ? new ObjectSchema { Name = Name } : Read(stored.Write());
+        merged.Generation++;
         // Uses | rather than ||, because both calls must run.
-        return Add(State, union.State, union.Generation) | Add(Commands, union.Commands, union.Generation) ? union.Link() : null;
+        return MergeShape(State, merged.State, merged.Generation) | MergeShape(Commands, merged.Commands, merged.Generation)
+            ? merged.ResolveRecursiveShapes()
+            : null;
     }
 
-    private static bool Add(JsonShape local, JsonShape union, int generation)
+    private static bool MergeShape(JsonShape local, JsonShape merged, int generation)
     {
-        bool isNew = union.Since == 0;
-        bool hasChanged = isNew || (union.Omitted is null && local.Omitted is not null) || (union.IsComputed && !local.IsComputed);
+        bool isNew = merged.Since == 0;
+        bool hasChanged = isNew || (merged.Omitted is null && local.Omitted is not null) || (merged.IsComputed && !local.IsComputed);
         if (isNew)
-            (union.Since, union.Up, union.Initial, union.IsComputed) = (generation, local.Up, local.Initial, local.IsComputed);
-        union.Omitted ??= local.Omitted;
-        union.IsComputed &= local.IsComputed;
-        if (union.Up > 0)
+            (merged.Since, merged.Up, merged.Initial, merged.IsComputed) = (generation, local.Up, local.Initial, local.IsComputed);
+        merged.Omitted ??= local.Omitted;
+        merged.IsComputed &= local.IsComputed;
+        if (merged.Up > 0)
             return hasChanged;
         foreach ((string name, string json) in local.Names ?? [])
-            hasChanged |= (union.Names ??= []).TryAdd(name, json);
+            hasChanged |= (merged.Names ??= []).TryAdd(name, json);
         foreach ((string name, JsonShape member) in local.Members ?? [])
-            hasChanged |= Add(member, GetOrAdd(union.Members ??= [], name), generation);
+            hasChanged |= MergeShape(member, GetOrAdd(merged.Members ??= [], name), generation);
         foreach ((string name, JsonShape derived) in local.Derived ?? [])
-            hasChanged |= Add(derived, GetOrAdd(union.Derived ??= [], name), generation);
-        return (local.Items is not null && Add(local.Items, union.Items ??= new JsonShape(), generation)) || hasChanged;
+            hasChanged |= MergeShape(derived, GetOrAdd(merged.Derived ??= [], name), generation);
+        return (local.Items is not null && MergeShape(local.Items, merged.Items ??= new JsonShape(), generation)) || hasChanged;
     }
 
     private static JsonShape GetOrAdd(Dictionary<string, JsonShape> shapes, string name) =>

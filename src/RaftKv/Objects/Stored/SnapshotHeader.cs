@@ -9,7 +9,7 @@ internal sealed record SnapshotHeader
     public required long Revision { get; init; }
 
     /// <summary>The number of entries up to and including that checkpoint.</summary>
-    public required long Count { get; init; }
+    public required long EntryCount { get; init; }
 
     /// <summary>The length of the state.</summary>
     public required int Length { get; init; }
@@ -24,35 +24,36 @@ internal sealed record SnapshotHeader
     public bool IsCompressed { get; init; }
 
     /// <summary>The revision at which the header was stored.</summary>
-    public long StoredAt { get; private init; }
+    public long StoredAtRevision { get; private init; }
 
     /// <exception cref="InvalidDataException">The value is not a snapshot header.</exception>
     public static SnapshotHeader Read(KeyValue pair)
     {
-        FieldReader reader = ObjectValue.Open(pair);
+        FieldReader reader = ObjectValueEnvelope.Open(pair);
         SnapshotHeader header = new()
         {
-            Revision = reader.Fixed(), Count = reader.Fixed(), Length = (int)reader.Varint(Array.MaxLength), Hash = reader.Bytes(),
-            StoredAt = pair.ModRevision,
+            Revision = reader.ReadInt64(), EntryCount = reader.ReadInt64(), Length = (int)reader.ReadVarint(Array.MaxLength),
+            Hash = reader.ReadBytes(),
+            StoredAtRevision = pair.ModRevision,
         };
-        if (reader.Format == ObjectValue.SecondFormat)
-            header = header with { Version = (int)reader.Varint(int.MaxValue), IsCompressed = reader.Flag() };
-        return reader.Complete ? header : throw ObjectValue.UnknownFormatError(pair.Key);
+        if (reader.Format == ObjectValueEnvelope.SecondFormat)
+            header = header with { Version = (int)reader.ReadVarint(int.MaxValue), IsCompressed = reader.ReadFlag() };
+        return reader.IsFullyRead ? header : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
     }
 
-    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValue.Write(key, isTransient: false, WriteBody, IsSecondFormat);
+    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValueEnvelope.Write(key, isTransient: false, WriteBody, IsSecondFormat);
 
     private bool IsSecondFormat => Version > 0 || IsCompressed;
 
     private void WriteBody(FieldWriter writer)
     {
-        writer.Fixed(Revision);
-        writer.Fixed(Count);
-        writer.Varint(Length);
-        writer.Bytes(Hash.Span);
+        writer.WriteInt64(Revision);
+        writer.WriteInt64(EntryCount);
+        writer.WriteVarint(Length);
+        writer.WriteBytes(Hash.Span);
         if (!IsSecondFormat)
             return;
-        writer.Varint(Version);
-        writer.Flag(IsCompressed);
+        writer.WriteVarint(Version);
+        writer.WriteFlag(IsCompressed);
     }
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Objects;
 
 /// <summary>Stores the snapshots of an object, and deletes the entries that they cover. Any replica may do either at any time.</summary>
 /// <remarks>Calls throw <see cref="RaftKvException"/> if a write fails.</remarks>
-internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
+internal sealed class SnapshotWriter(ObjectHostServices host, ObjectKeyLayout keys)
 {
     private const int ChunkBytesMax = 256 * 1024;
     private const int EntriesPerPage = 1024;
@@ -14,47 +14,48 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
 
     // The smallest request limit at which a commit checks the entry count. With the longest object name, the check does not fit in the minimum
     // RequestBytesMax.
-    private const int CountedCommitBytesMax = 1024;
+    private const int EntryCountCheckPayloadBytesMin = 1024;
 
-    private readonly ObjectReader _reader = new(host.Reader, keys);
+    private readonly StoredObjectReader _reader = new(host.Reader, keys);
     private volatile bool _hasLimitedHistory;
-    private long? _storeBytes;
+    private long? _storeBytesAtFirstUse;
 
     /// <summary>
     /// Called when one of this replica's entries is applied. The first call records the store's size, which decides the default history limit. Before
     /// that, the store may not have caught up. Waiting until the first snapshot is too late, because the application may have filled the store by
     /// then.
     /// </summary>
-    public void OnLocalEntry() => _storeBytes ??= host.StoreBytesUsed();
+    public void OnLocalEntry() => _storeBytesAtFirstUse ??= host.GetStoreBytesUsed();
 
     /// <summary>
     /// Whether the store has room for a snapshot in addition to the current one. Exceeding the quota would raise an alarm that blocks all writers.
     /// So the reserve counts only if they are blocked already.
     /// </summary>
-    public bool HasRoomFor(StateBytes state) =>
+    public bool HasRoomFor(SerializedState state) =>
         host.FreeBytes + (host.Proposer.RefusesPuts ? host.ReserveBytes : 0) > state.Length + (state.Length / 16);
 
     /// <summary>Stores a checkpoint's state as the new snapshot, unless a later snapshot exists.</summary>
     /// <param name="checkpoint">The checkpoint's entry.</param>
     /// <param name="header">The header to store.</param>
     /// <param name="state">The contents of the chunks.</param>
-    /// <param name="applied">
+    /// <param name="appliedRevision">
     /// The revision up to which the state reflects the failure records. A command that is skipped later invalidates the snapshot.
     /// </param>
     /// <param name="validate">Receives the current header, and throws if the new snapshot must no longer replace it.</param>
-    public async Task WriteAsync(KeyValue checkpoint, SnapshotHeader header, StateBytes state, long applied, Action<SnapshotHeader?> validate)
+    public async Task WriteAsync(
+        KeyValue checkpoint, SnapshotHeader header, SerializedState state, long appliedRevision, Action<SnapshotHeader?> validate)
     {
         if (!_hasLimitedHistory && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
         {
-            await host.LimitHistoryAsync(_storeBytes ?? host.StoreBytesUsed()).InPlace();
+            await host.LimitHistoryAsync(_storeBytesAtFirstUse ?? host.GetStoreBytesUsed()).InPlace();
             _hasLimitedHistory = true;
         }
-        using ReserveScope reserve = new(ReserveUse.Step);
+        using SpaceReserveScope reserve = new(SpaceReserveUse.CleanupStep);
         bool isStored = false;
         try
         {
             await WriteChunksAsync(checkpoint, state).InPlace();
-            isStored = await TryCommitAsync(checkpoint, header, applied, validate).InPlace();
+            isStored = await TryCommitAsync(checkpoint, header, appliedRevision, validate).InPlace();
         }
         finally
         {
@@ -69,7 +70,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     /// </summary>
     public async Task DeleteOrphanChunksAsync(long first, long last)
     {
-        await new ReadThread(host.Node, default);
+        await new ReadThreadAwaitable(host.Node, default);
         SnapshotHeader? current = _reader.ReadHeader();
         long snapshotRevision = current?.Revision ?? 0;
         Operation[] deletions =
@@ -78,32 +79,35 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
                 .Where(static part => part.First <= part.Last).Select(part => Operation.Delete(keys.ChunksBetween(part.First, part.Last))),
         ];
         if (deletions.Length > 0)
-            await host.TransactAsync(Transaction.When(Compare.ModRevision(keys.Header).Equal(current?.StoredAt ?? 0)).Then(deletions)).InPlace();
+        {
+            await host.TransactAsync(
+                Transaction.When(Compare.ModRevision(keys.SnapshotHeaderKey).Equal(current?.StoredAtRevision ?? 0)).Then(deletions)).InPlace();
+        }
     }
 
     /// <summary>Deletes the entries up to the revision of a stored snapshot, and then their failure records.</summary>
     public async Task TruncateAsync(long revision)
     {
-        await new ReadThread(host.Node, default);
+        await new ReadThreadAwaitable(host.Node, default);
         // Make the deletions conditional on the snapshot. If this member's store has diverged, the other members may lack the snapshot.
-        Compare hasSnapshot = Compare.ModRevision(keys.Header).Greater((_reader.ReadHeader()?.StoredAt ?? 0) - 1);
+        Compare hasSnapshot = Compare.ModRevision(keys.SnapshotHeaderKey).Greater((_reader.ReadHeader()?.StoredAtRevision ?? 0) - 1);
         for (KeyRange rest = keys.EntriesUpTo(revision); ;)
         {
-            await new ReadThread(host.Node, default);
-            IReadOnlyList<KeyValue> page = host.Reader.Page(rest, revision: 0, EntriesPerPage, keysOnly: true).Items;
+            await new ReadThreadAwaitable(host.Node, default);
+            IReadOnlyList<KeyValue> page = host.Reader.ReadPage(rest, revision: 0, EntriesPerPage, keysOnly: true).Items;
             if (page.Count == 0)
                 break;
-            KeyValue[] run = [.. page.SkipWhile(entry => entry.ModRevision > revision).TakeWhile(entry => entry.ModRevision <= revision)];
-            rest = rest.After(run.Length == 0 ? page[^1].Key : run[^1].Key);
-            if (run.Length == 0)
+            KeyValue[] coveredEntries = [.. page.SkipWhile(entry => entry.ModRevision > revision).TakeWhile(entry => entry.ModRevision <= revision)];
+            rest = rest.After(coveredEntries.Length == 0 ? page[^1].Key : coveredEntries[^1].Key);
+            if (coveredEntries.Length == 0)
                 continue;
             // A lagging writer may add an entry to this key range at any time, so delete the range only if the snapshot covers all its entries.
-            KeyRange covered = KeyRange.Between(run[0].Key, rest.Start);
-            Compare isAllCovered = Compare.ModRevision(covered).Less(revision + 1);
-            await host.TransactAsync(Transaction.When(hasSnapshot, isAllCovered).Then(Operation.Delete(covered))).InPlace();
+            KeyRange coveredRange = KeyRange.Between(coveredEntries[0].Key, rest.Start);
+            Compare isAllCovered = Compare.ModRevision(coveredRange).Less(revision + 1);
+            await host.TransactAsync(Transaction.When(hasSnapshot, isAllCovered).Then(Operation.Delete(coveredRange))).InPlace();
         }
-        if (host.Reader.Count(keys.FailuresOf(0, revision), revision: 0) > 0)
-            await host.TransactAsync(Transaction.When(hasSnapshot).Then(Operation.Delete(keys.FailuresOf(0, revision)))).InPlace();
+        if (host.Reader.Count(keys.FailuresBetween(0, revision), revision: 0) > 0)
+            await host.TransactAsync(Transaction.When(hasSnapshot).Then(Operation.Delete(keys.FailuresBetween(0, revision)))).InPlace();
     }
 
     // The condition that the checkpoint still has the revision that this replica saw. It fails if the object was deleted, or if this member alone
@@ -111,27 +115,27 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     private static Compare CheckpointMatches(KeyValue checkpoint) =>
         Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(checkpoint.ModRevision);
 
-    private async Task WriteChunksAsync(KeyValue checkpoint, StateBytes state)
+    private async Task WriteChunksAsync(KeyValue checkpoint, SerializedState state)
     {
         byte[] buffer = new byte[Math.Clamp(state.Length, 1, Math.Min(ChunkBytesMax, host.PayloadBytesMax))];
         using Stream input = state.Open();
         for (int index = 0; index == 0 || (long)index * buffer.Length < state.Length; index++)
         {
             int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
-            byte[] key = keys.Chunk(checkpoint.ModRevision, index);
-            ReadOnlyMemory<byte> chunk = ObjectValue.Write(key, !host.KeepsOldValues, writer => writer.Bytes(buffer.AsSpan(0, length)));
+            byte[] key = keys.ChunkKey(checkpoint.ModRevision, index);
+            ReadOnlyMemory<byte> chunk = ObjectValueEnvelope.Write(key, !host.KeepsOldValues, writer => writer.WriteBytes(buffer.AsSpan(0, length)));
             await host.TransactAsync(Transaction.When(CheckpointMatches(checkpoint)).Then(Operation.Put(key, chunk))).InPlace();
         }
     }
 
     // The commit is conditional: it fails if the keys that the approval was based on have changed.
-    private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, long applied, Action<SnapshotHeader?> validate)
+    private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, long appliedRevision, Action<SnapshotHeader?> validate)
     {
-        byte[] firstChunk = keys.Chunk(header.Revision, 0);
+        byte[] firstChunk = keys.ChunkKey(header.Revision, 0);
         for (int attempt = 0; attempt < CommitAttemptsMax; attempt++)
         {
             // After a write, execution continues on the member's own threads. Switch to a read thread, so that the reads below do not block them.
-            await new ReadThread(host.Node, default);
+            await new ReadThreadAwaitable(host.Node, default);
             long seenRevision = host.Signal.Revision;
             SnapshotHeader? current = _reader.ReadHeader();
             if (current?.Revision >= header.Revision)
@@ -142,9 +146,10 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             Transaction commit = Transaction.When(
                     CheckpointMatches(checkpoint), Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
                     Compare.ModRevision(keys.HeaderAndDeclarations).Less(seenRevision + 1),
-                    Compare.ModRevision(keys.FailuresOf(0, header.Revision)).Less(applied + 1))
+                    Compare.ModRevision(keys.FailuresBetween(0, header.Revision)).Less(appliedRevision + 1))
                 .Then(GuardByEntryCount(
-                    Operation.Put(keys.Header.Start, header.Write(keys.Header.Start.Span)), Operation.Delete(keys.ChunksBefore(header.Revision))));
+                    Operation.Put(keys.SnapshotHeaderKey.Start, header.Write(keys.SnapshotHeaderKey.Start.Span)),
+                    Operation.Delete(keys.ChunksBefore(header.Revision))));
             if ((await host.TransactAsync(commit).InPlace()).Succeeded)
                 return true;
         }
@@ -159,9 +164,9 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     // revision, and reject its snapshot. The check works only until another entry is written.
     private Operation[] GuardByEntryCount(params Operation[] operations)
     {
-        if (host.PayloadBytesMax < CountedCommitBytesMax || host.Reader.Get(keys.Counter.Start.Span) is not { } counter)
+        if (host.PayloadBytesMax < EntryCountCheckPayloadBytesMin || host.Reader.Get(keys.EntryCounterKey.Start.Span) is not { } counter)
             return operations;
-        Compare isSameEntry = Compare.ModRevision(keys.Counter).Equal(counter.ModRevision);
-        return [Operation.Nested(Transaction.When(isSameEntry, Compare.Version(keys.Counter).NotEqual(counter.Version)).Else(operations))];
+        Compare isSameEntry = Compare.ModRevision(keys.EntryCounterKey).Equal(counter.ModRevision);
+        return [Operation.Nested(Transaction.When(isSameEntry, Compare.Version(keys.EntryCounterKey).NotEqual(counter.Version)).Else(operations))];
     }
 }

@@ -26,10 +26,10 @@ internal sealed class OutcomeStory : IDisposable
     private const ulong SeedsPerWholeRestore = 20;
     private const int SampledRevisions = 3;
 
-    private static readonly ObjectKeys Keys = new("journal");
+    private static readonly ObjectKeyLayout Keys = new("journal");
 
     private readonly SimulatedCluster _cluster;
-    private readonly BackupSite _site;
+    private readonly BackupEnvironment _site;
     private readonly SplittableRandom _random;
     private readonly SortedDictionary<NodeId, Member> _members = [];
     private readonly SortedDictionary<string, int> _counts;
@@ -43,10 +43,10 @@ internal sealed class OutcomeStory : IDisposable
             Seed = seed,
             Members = 3,
             Formats = SimulatedBuilds.Formats(SimulatedBuilds.Last, 1, SimulatedBuilds.KeyValueFormatMax),
-            OpenMachine = (_, directory) => new KeyValueStateMachine(directory, StateLedger.StoreOptions, wakesWatchesInline: true),
+            OpenMachine = (_, directory) => new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         });
         SimulatedBackupTarget target = new(_cluster.Random.Fork("target"));
-        _site = new BackupSite(_cluster, target, new StateLedger(null), new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        _site = new BackupEnvironment(_cluster, target, new ExpectedStateLedger(null), new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
         (_seed, _counts, _random) = (seed, counts, _cluster.Random.Fork("story"));
     }
 
@@ -176,9 +176,10 @@ internal sealed class OutcomeStory : IDisposable
 
     private void Start(SimulatedNode node, int fee = 0)
     {
-        BackupOptions backup = _site.Options(node) with { FullInterval = TimeSpan.FromHours(1) };
+        BackupOptions backup = _site.CreateOptions(node) with { FullInterval = TimeSpan.FromHours(1) };
         KeyValueStore store = KeyValueStore.Over(
-            node.Requests!, (KeyValueStateMachine)node.Machine!, new KeyValueStoreOptions { Backup = backup, TimeProvider = _site.Clock(node) });
+            node.Requests!, (KeyValueStateMachine)node.Machine!,
+            new KeyValueStoreOptions { Backup = backup, TimeProvider = _site.CreateClock(node) });
         _members[node.Id] = new Member(node, store, isFixed: _random.Chance(0.5), fee);
     }
 
@@ -222,9 +223,9 @@ internal sealed class OutcomeStory : IDisposable
 
     private IEnumerable<int> FindDisputedAfterSnapshot(KeyValueStore store)
     {
-        long snapshot = Await(_cluster, store.GetAsync(Keys.Header.Start)) is { } header ? SnapshotHeader.Read(header).Revision : 0;
+        long snapshot = Await(_cluster, store.GetAsync(Keys.SnapshotHeaderKey.Start)) is { } header ? SnapshotHeader.Read(header).Revision : 0;
         return Await(_cluster, store.RangeAsync(Keys.Entries)).Items.Where(entry => entry.ModRevision > snapshot)
-            .SelectMany(static entry => ObjectEntry.Read(entry).Commands)
+            .SelectMany(static entry => ObjectLogEntry.Read(entry).Commands)
             .Select(static command => ((Posting)new JournalBuild(IsFixed: true).ReadCommand(command.Span)).Id)
             .Where(id => _calls[id].Kind == PostingKind.Disputed);
     }
@@ -283,13 +284,13 @@ internal sealed class OutcomeStory : IDisposable
 
     private void CheckRestores(int[] final)
     {
-        RestoreCheck check = new(_site, _random);
+        RestoreChecker check = new(_site, _random);
         long last = _members.Values.Max(static member => member.Revision);
         BackupRange? range = null;
         for (int i = 0; i < 100 && !(range?.LastRevision >= last); i++)
         {
             _cluster.Run(500_000);
-            range = check.OwnHistoryOptions is not null && check.Examine().Ranges is [.., var newest] ? newest : null;
+            range = check.OwnHistoryOptions is not null && check.BuildReport().Ranges is [.., var newest] ? newest : null;
         }
         Require(range?.LastRevision >= last, "The cluster saves no backup.");
         bool isWhole = _seed % SeedsPerWholeRestore == 0;
@@ -297,13 +298,14 @@ internal sealed class OutcomeStory : IDisposable
         for (long revision = from; revision <= Math.Min(range.LastRevision, isWhole ? last : from + SampledRevisions - 1); revision++)
         {
             using RestoredCluster restored =
-                RestoredCluster.FromPoint("restored", check.Find(check.OwnHistoryOptions! with { Revision = revision }), _site, _random);
+                RestoredCluster.FromRestorePoint(
+                    "restored", check.FindRestorePoint(check.OwnHistoryOptions! with { Revision = revision }), _site, _random);
             KeyValueStore store = KeyValueStore.Over(restored.Node.Requests!, restored.Machine, new KeyValueStoreOptions());
             using ReplicatedObject<Journal> replica = new RecompiledBuild(HasDisputedSuccess(final, _calls.Count) || _random.Chance(0.5)).Open(store);
-            int[] state = Await(restored.Site.Cluster, ReadAsync(replica));
+            int[] state = Await(restored.Environment.Cluster, ReadAsync(replica));
             foreach (Call call in _calls.Where(call => call.Revision <= revision))
                 Check(call, state);
-            int index = Await(restored.Site.Cluster, replica.ExecuteAsync<int>(new Posting(-1, PostingKind.Valid)));
+            int index = Await(restored.Environment.Cluster, replica.ExecuteAsync<int>(new Posting(-1, PostingKind.Valid)));
             Require(index == state.Length, $"The state of revision {revision} has changed after a query.");
             Count("restores");
         }

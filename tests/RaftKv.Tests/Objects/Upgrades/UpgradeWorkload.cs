@@ -59,7 +59,7 @@ internal sealed class UpgradeWorkload : Workload
             "revert" => RevertAsync(node),
             "snapshot" => SnapshotAsync(member.Bank),
             "compact" => member.Store.CompactAsync(member.Store.Status.Revision).AsTask(),
-            _ => TrackTrust(node) is { IsTrusted: true } trust ? ActAsync(member, trust, random) : Task.CompletedTask,
+            _ => CreateTrustTracker(node) is { IsTrusted: true } trust ? ActAsync(member, trust, random) : Task.CompletedTask,
         });
 
     public override Task WriteAsync(SimulatedNode node) => TryAsync(node, static member => member.Store.PutAsync("wake", "").AsTask());
@@ -70,7 +70,7 @@ internal sealed class UpgradeWorkload : Workload
         foreach (SimulatedNode other in Nodes.Where(static other => other.IsWorking))
             await Deploy(other, 3);
         return await TryAsync(node, static member => member.Store.PutAsync("probe", "").AsTask())
-            && await TryAsync(node, member => QueryAsync(member.Bank, TrackTrust(node))) && await WakeIdleAsync(node);
+            && await TryAsync(node, member => QueryAsync(member.Bank, CreateTrustTracker(node))) && await WakeIdleAsync(node);
     }
 
     public override bool IsSettled() =>
@@ -144,11 +144,12 @@ internal sealed class UpgradeWorkload : Workload
     // The second object has had no command so far, so its replicas have stopped following the store.
     private async Task<bool> WakeIdleAsync(SimulatedNode node)
     {
-        (string id, StateTrust sender) = ($"{++_commands}", TrackTrust(node));
+        (string id, ResponseTrustTracker sender) = ($"{++_commands}", CreateTrustTracker(node));
         if (!await TryAsync(node, member => member.Idle.PayAsync(new Pay(id, "a", 1)).AsTask()))
             return false;
         // Members outside the healthy quorum may never respond.
-        foreach ((SimulatedNode other, StateTrust trust) in Nodes.Where(_ => sender.IsTrusted).Select(other => (other, TrackTrust(other))).ToArray())
+        foreach ((SimulatedNode other, ResponseTrustTracker trust) in Nodes.Where(_ => sender.IsTrusted).Select(
+            other => (other, CreateTrustTracker(other))).ToArray())
             _ = TryAsync(other, member => member.Idle.QueryAsync(bank => _hasStaleReplica |= trust.IsTrusted && !bank.Notes.Contains(id)).AsTask());
         return true;
     }
@@ -165,7 +166,7 @@ internal sealed class UpgradeWorkload : Workload
         }
     }
 
-    private Task ActAsync(Member member, StateTrust trust, SplittableRandom random)
+    private Task ActAsync(Member member, ResponseTrustTracker trust, SplittableRandom random)
     {
         (string id, string account) = ($"{++_commands}", $"a{random.Next(4)}");
         return random.Next(8) switch
@@ -178,7 +179,7 @@ internal sealed class UpgradeWorkload : Workload
         };
     }
 
-    private async Task ExecuteAsync(BankReplica bank, StateTrust trust, string id, object command)
+    private async Task ExecuteAsync(BankReplica bank, ResponseTrustTracker trust, string id, object command)
     {
         try
         {
@@ -204,7 +205,7 @@ internal sealed class UpgradeWorkload : Workload
         }
     }
 
-    private async Task QueryAsync(BankReplica bank, StateTrust trust)
+    private async Task QueryAsync(BankReplica bank, ResponseTrustTracker trust)
     {
         (string[] acknowledged, string[] failed) = ([.. _acknowledged], [.. _failed]);
         (List<string> notes, List<string>? flags, bool isMigrated) =
@@ -237,7 +238,7 @@ internal sealed class UpgradeWorkload : Workload
     {
         if (!node.IsWorking)
             return false;
-        StateTrust trust = TrackTrust(node);
+        ResponseTrustTracker trust = CreateTrustTracker(node);
         TaskCompletionSource over = new();
         void End() => over.TrySetResult();
         node.ProcessExited += End;

@@ -1,0 +1,63 @@
+using Azure;
+using Azure.Storage;
+using Azure.Storage.Blobs;
+using Azure.Storage.Blobs.Models;
+using Azure.Storage.Blobs.Specialized;
+using RaftKv.Backups.Buckets;
+
+namespace RaftKv.Backups.AzureBlobs;
+
+/// <summary>Implements a backup target's requests for Azure Blob Storage.</summary>
+internal sealed class BlobContainerTarget(BlobContainerClient container, string prefix)
+    : BucketTarget(container.Uri.GetLeftPart(UriPartial.Path), prefix)
+{
+    private static UploadTransferValidationOptions ChecksumOptions => new() { ChecksumAlgorithm = StorageChecksumAlgorithm.MD5 };
+
+    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
+        "write to",
+        request => container.GetBlockBlobClient(key)
+            .UploadAsync(request.CreateBodyStream(content), new BlobUploadOptions { TransferValidation = ChecksumOptions }, request.Token),
+        cancellationToken);
+
+    // No cleanup is needed after a failure: uncommitted blocks are not listed, and the service discards them after a week.
+    protected override async Task UploadMultipartAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
+    {
+        BlockBlobClient blob = container.GetBlockBlobClient(key);
+        BlockBlobStageBlockOptions options = new() { TransferValidation = ChecksumOptions };
+        List<string> blockIds = [];
+        foreach (ArraySegment<byte> part in parts)
+        {
+            // Block IDs are random, so that two uploads of the same name cannot commit each other's blocks.
+            blockIds.Add(Convert.ToBase64String(Guid.NewGuid().ToByteArray()));
+            await RequestAsync(
+                "write to", request => blob.StageBlockAsync(blockIds[^1], request.CreateBodyStream(part), options, request.Token), cancellationToken)
+                .ConfigureAwait(false);
+        }
+        await RequestAsync("write to", request => blob.CommitBlockListAsync(blockIds, new CommitBlockListOptions(), request.Token), cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    protected override Task RemoveAsync(string key, CancellationToken cancellationToken) => RequestAsync(
+        "delete from",
+        request => container.DeleteBlobIfExistsAsync(key, DeleteSnapshotsOption.IncludeSnapshots, cancellationToken: request.Token),
+        cancellationToken);
+
+    protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request)
+    {
+        BlobDownloadOptions range = new() { Range = new HttpRange(offset, buffer.Length) };
+        using BlobDownloadStreamingResult response =
+            await container.GetBlobClient(key).DownloadStreamingAsync(range, request.Token).ConfigureAwait(false);
+        return await request.ReceiveAsync(response.Content, response.Details.ContentRange, offset, buffer).ConfigureAwait(false);
+    }
+
+    protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken)
+    {
+        Page<BlobHierarchyItem> response = await container
+            .GetBlobsByHierarchyAsync(BlobTraits.None, BlobStates.None, "/", Prefix, cancellationToken)
+            .AsPages(pageToken).FirstAsync(cancellationToken).ConfigureAwait(false);
+        return (response.Values.Where(static item => item.IsBlob).Select(static item => item.Blob.Name), response.ContinuationToken);
+    }
+
+    protected override (int Status, string? Code)? GetErrorResponse(Exception failure) =>
+        failure is RequestFailedException { Status: not 0 } serviceError ? (serviceError.Status, serviceError.ErrorCode) : null;
+}

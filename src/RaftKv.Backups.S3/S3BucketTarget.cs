@@ -1,0 +1,84 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Security.Cryptography;
+using Amazon.S3;
+using Amazon.S3.Model;
+using RaftKv.Backups.Buckets;
+
+namespace RaftKv.Backups.S3;
+
+/// <summary>Implements a backup target's requests for S3.</summary>
+internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, string prefix) : BucketTarget($"s3://{bucket}", prefix)
+{
+    private static readonly TimeSpan AbortTimeMax = TimeSpan.FromSeconds(5);
+
+    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
+        "write to",
+        request => client.Value.PutObjectAsync(
+            new()
+            {
+                BucketName = bucket,
+                Key = key,
+                InputStream = request.CreateBodyStream(content),
+                MD5Digest = Digest(content),
+                UseChunkEncoding = false,
+            },
+            request.Token),
+        cancellationToken);
+
+    protected override async Task UploadMultipartAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
+    {
+        string uploadId = (await RequestAsync(
+            "write to", request => client.Value.InitiateMultipartUploadAsync(bucket, key, request.Token), cancellationToken)
+            .ConfigureAwait(false)).UploadId;
+        try
+        {
+            CompleteMultipartUploadRequest completeRequest = new() { BucketName = bucket, Key = key, UploadId = uploadId, PartETags = [] };
+            foreach ((int index, ArraySegment<byte> content) in parts.Index())
+            {
+                UploadPartRequest CreatePartRequest(Stream body) => new()
+                {
+                    BucketName = bucket, Key = key, UploadId = uploadId, PartNumber = index + 1,
+                    InputStream = body, MD5Digest = Digest(content), UseChunkEncoding = false,
+                };
+                UploadPartResponse stored = await RequestAsync(
+                    "write to", request => client.Value.UploadPartAsync(CreatePartRequest(request.CreateBodyStream(content)), request.Token),
+                    cancellationToken)
+                    .ConfigureAwait(false);
+                completeRequest.PartETags.Add(new PartETag(index + 1, stored.ETag));
+            }
+            await RequestAsync("write to", request => client.Value.CompleteMultipartUploadAsync(completeRequest, request.Token), cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch
+        {
+            // S3 charges for the parts until the upload is aborted. If that fails too, the first failure is the one to report.
+            using CancellationTokenSource deadline = new(AbortTimeMax, Time);
+            Task abort = client.Value.AbortMultipartUploadAsync(bucket, key, uploadId, deadline.Token);
+            await abort.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
+    }
+
+    protected override Task RemoveAsync(string key, CancellationToken cancellationToken) =>
+        RequestAsync("delete from", request => client.Value.DeleteObjectAsync(bucket, key, request.Token), cancellationToken);
+
+    protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request)
+    {
+        GetObjectRequest getRequest = new() { BucketName = bucket, Key = key, ByteRange = new ByteRange(offset, offset + buffer.Length - 1) };
+        using GetObjectResponse response = await client.Value.GetObjectAsync(getRequest, request.Token).ConfigureAwait(false);
+        return await request.ReceiveAsync(response.ResponseStream, response.ContentRange, offset, buffer).ConfigureAwait(false);
+    }
+
+    protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken)
+    {
+        ListObjectsV2Request listRequest = new() { BucketName = bucket, Prefix = Prefix, Delimiter = "/", ContinuationToken = pageToken };
+        ListObjectsV2Response response = await client.Value.ListObjectsV2Async(listRequest, cancellationToken).ConfigureAwait(false);
+        return (response.S3Objects?.Select(static file => file.Key) ?? [], response.NextContinuationToken);
+    }
+
+    protected override (int Status, string? Code)? GetErrorResponse(Exception failure) =>
+        failure is AmazonS3Exception { StatusCode: not 0 } serviceError ? ((int)serviceError.StatusCode, serviceError.ErrorCode) : null;
+
+    [SuppressMessage("Security", "CA5351", Justification = "The protocol's checksum against damage in transit.")]
+    private static string Digest(ArraySegment<byte> content) => Convert.ToBase64String(MD5.HashData(content));
+}

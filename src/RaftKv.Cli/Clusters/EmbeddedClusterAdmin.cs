@@ -1,0 +1,236 @@
+using System.Globalization;
+using System.Net;
+using RaftKv.Diagnostics;
+using RaftKv.Hosting.Work;
+using RaftKv.Node;
+using RaftKv.Operations;
+using RaftKv.Raft;
+
+namespace RaftKv.Cli.Clusters;
+
+/// <summary>The cluster of an application, reached through the members' peer addresses.</summary>
+internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses, OperatorAccess access) : IClusterAdmin
+{
+    // The members that responded, by ID. Through a tunnel, their addresses differ from the recorded ones.
+    private readonly Dictionary<string, MemberAdminClient> _reachableMembers = [];
+    private StatusResponse? _chosenResponse;
+
+    public async Task<IReadOnlyList<MemberStatusRow>> GetStatusesAsync(CancellationToken cancellationToken)
+    {
+        List<StatusResponse> responses = await QueryAllAsync(cancellationToken).ConfigureAwait(false);
+        foreach (StatusResponse response in responses.Where(response => response.Status is not null))
+            _reachableMembers[FormatId(response.Status!.Member)] = response.Member;
+        IReadOnlyList<MemberEntry> entries = MostAuthoritative(responses)?.Status!.Members ?? [];
+        List<MemberStatusRow> rows = [];
+        foreach (MemberEntry entry in entries)
+        {
+            StatusResponse? byId = responses.Find(response => response.Status?.Member == entry.Member);
+            StatusResponse? byAddress = responses.Find(response => response.Address == entry.Address);
+            MemberStatusRow row = byId is not null
+                ? Describe(byId, entry)
+                : new MemberStatusRow(entry.Address ?? "") { Failure = byAddress?.Failure ?? MemberMissingError(byAddress) };
+            rows.Add(row with { MembershipEntry = Describe(entry) with { Zone = byId?.Status!.Zone }, Lag = entry.Lag });
+        }
+        // Also list nodes that respond but are not members. Omit unreachable addresses that belong to no member, because they may just be unused.
+        rows.AddRange(responses.Where(response => response.Status is { } status && entries.All(entry => entry.Member != status.Member))
+            .DistinctBy(response => response.Status!.Member).Select(response => Describe(response, null)));
+        return rows.Count > 0 ? rows : [.. responses.Select(response => new MemberStatusRow(response.Address) { Failure = response.Failure })];
+    }
+
+    public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken)
+    {
+        MemberStatus status = (await ChooseMemberAsync(cancellationToken).ConfigureAwait(false)).Status!;
+        // Each member knows only its own zone. Asking all of them waits for unreachable ones, so do that only in a cluster that has zones.
+        return status.Zone is null
+            ? [.. status.Members.Select(Describe)]
+            : [.. (await GetStatusesAsync(cancellationToken).ConfigureAwait(false)).Select(row => row.MembershipEntry).OfType<ListedMember>()];
+    }
+
+    public Task<string> GetFactsAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken) =>
+        _reachableMembers[member.Id].CollectFactsAsync(withHashes, cancellationToken);
+
+    public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder change, CancellationToken cancellationToken)
+    {
+        bool isNew = change.Action is MembershipAction.Add or MembershipAction.AddLearner or MembershipAction.Replace;
+        if (isNew && change.Member == 0)
+        {
+            throw new IOException(
+                "--id is missing. Give the new member a NodeId that the cluster has never used. If the application uses Peers, skip this command and "
+                + "start the new replica.");
+        }
+        MemberAdminClient member = await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false);
+        // Send the removal to another member, because the removed one may stop before it responds.
+        if (change.Action == MembershipAction.Remove && _chosenResponse!.Status!.Member == change.Member)
+        {
+            List<StatusResponse> all = await QueryAllAsync(cancellationToken).ConfigureAwait(false);
+            member = all.Find(other => other.Status is { Leader: not null } status && status.Member != change.Member)?.Member ?? member;
+        }
+        await member.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
+        return isNew ? (FormatId(change.Member), $"Start it with an empty directory, NodeId {change.Member} and JoinsExisting.") : null;
+    }
+
+    public async Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).MoveLeaderAsync(member.Id, cancellationToken).ConfigureAwait(false);
+
+    public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).ReadAsync(
+            range, options, onPair, cancellationToken).ConfigureAwait(false);
+
+    public async Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).CountAsync(range, cancellationToken).ConfigureAwait(false);
+
+    public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).PutAsync(key, value, cancellationToken).ConfigureAwait(false);
+
+    public async Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).DeleteAsync(range, cancellationToken).ConfigureAwait(false);
+
+    public async Task CompactAsync(long revision, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).CompactAsync(revision, cancellationToken).ConfigureAwait(false);
+
+    public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).EraseAsync(isForced, cancellationToken).ConfigureAwait(false);
+
+    public async Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).DismissFormerMembersAsync(members, cancellationToken)
+            .ConfigureAwait(false);
+
+    public async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
+        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).GetErasureStatusAsync(cancellationToken).ConfigureAwait(false);
+
+    public async Task<IReadOnlyList<string>> DisarmAlarmsAsync(CancellationToken cancellationToken)
+    {
+        MemberAdminClient member = await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false);
+        return [.. (await member.DisarmAlarmsAsync(cancellationToken).ConfigureAwait(false)).Select(alarm => alarm.ToString())];
+    }
+
+    public async Task BackupAsync(Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken)
+    {
+        MemberAdminClient member = await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false);
+        await member.BackupAsync(destination, serializable, progress, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Runs an operation on a replicated object at a member that responded to the survey.</summary>
+    public Task RunObjectOperationAsync(MemberStatusRow member, OperatorRequest request, Stream destination, CancellationToken cancellationToken) =>
+        _reachableMembers[member.Id].RunObjectOperationAsync(request, destination, cancellationToken);
+
+    public async Task<WorkResponse> RunWorkOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        StatusResponse first = await ChooseMemberAsync(cancellationToken).ConfigureAwait(false);
+        Queue<StatusResponse>? others = null;
+        for (StatusResponse? next = first; ;)
+        {
+            try
+            {
+                return await next.Member.RunWorkOperationAsync(request, cancellationToken).ConfigureAwait(false);
+            }
+            catch (RaftKvException unsupported) when (unsupported is { Error: RaftKvError.FormatNotSpoken, Outcome: WriteOutcome.NotApplied })
+            {
+                // During a rollout, only the upgraded members know the operation.
+                others ??= new((await QueryAllAsync(cancellationToken).ConfigureAwait(false))
+                    .Where(other => other.Status is { Leader: not null } status && status.Member != first.Status!.Member));
+                if (!others.TryDequeue(out next))
+                    throw;
+            }
+        }
+    }
+
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+
+    private async Task<MemberAdminClient> GetAnyMemberAsync(CancellationToken cancellationToken) =>
+        (await ChooseMemberAsync(cancellationToken).ConfigureAwait(false)).Member;
+
+    // Chooses the first ready member that responds, so that an unreachable one causes no delay. If none is ready, uses MostAuthoritative.
+    private async Task<StatusResponse> ChooseMemberAsync(CancellationToken cancellationToken)
+    {
+        if (_chosenResponse is not null)
+            return _chosenResponse;
+        List<StatusResponse> responses = [];
+        await foreach (Task<StatusResponse> query in Task.WhenEach(
+            seedAddresses.Select(address => QueryAsync(address, cancellationToken))).ConfigureAwait(false))
+        {
+            responses.Add(await query.ConfigureAwait(false));
+            if (responses[^1].Status is { NotReadyReason: null })
+                return _chosenResponse = responses[^1];
+        }
+        await QueryRemainingAsync(responses, cancellationToken).ConfigureAwait(false);
+        return _chosenResponse = MostAuthoritative(responses) ?? throw MemberErrorAggregator.Combine(responses.Select(response => response.Failure!));
+    }
+
+    private async Task<List<StatusResponse>> QueryAllAsync(CancellationToken cancellationToken)
+    {
+        List<StatusResponse> responses =
+            [.. await Task.WhenAll(seedAddresses.Select(address => QueryAsync(address, cancellationToken))).ConfigureAwait(false)];
+        // The second round finds members that only the leader knew.
+        await QueryRemainingAsync(responses, cancellationToken).ConfigureAwait(false);
+        await QueryRemainingAsync(responses, cancellationToken).ConfigureAwait(false);
+        return responses;
+    }
+
+    private async Task QueryRemainingAsync(List<StatusResponse> responses, CancellationToken cancellationToken)
+    {
+        List<Task<StatusResponse>> queries = [];
+        foreach (MemberEntry entry in MostAuthoritative(responses)?.Status!.Members ?? [])
+        {
+            if (!responses.Exists(response => response.Status?.Member == entry.Member || response.Address == entry.Address)
+                && MemberEndPoint.TryParse(entry.Address ?? "", out EndPoint? address))
+            {
+                queries.Add(QueryAsync(address, cancellationToken));
+            }
+        }
+        responses.AddRange(await Task.WhenAll(queries).ConfigureAwait(false));
+    }
+
+    private async Task<StatusResponse> QueryAsync(EndPoint address, CancellationToken cancellationToken)
+    {
+        MemberAdminClient member = new(address, access);
+        try
+        {
+            return new StatusResponse(member, await member.GetStatusAsync(cancellationToken).ConfigureAwait(false), null);
+        }
+        catch (RaftKvException failure)
+        {
+            return new StatusResponse(member, null, failure);
+        }
+    }
+
+    // The most authoritative response: preferably from the latest leader, otherwise from the member that has applied the most.
+    private static StatusResponse? MostAuthoritative(List<StatusResponse> responses) => responses.Where(response => response.Status is not null)
+        .MaxBy(response => (response.Status!.Leader is not null, response.Status.Term, response.Status.Role == Role.Leader, response.Status.Applied));
+
+    private static ListedMember Describe(MemberEntry entry) => ListedMember.Of(entry, FormatId(entry.Member));
+
+    private static MemberStatusRow Describe(StatusResponse response, MemberEntry? entry)
+    {
+        MemberStatus status = response.Status!;
+        string?[] errors =
+            [status.Fault ?? status.NotReadyReason, status.Conflict, .. status.Alarms.Select(alarm => $"The alarm {alarm} is active.")];
+        return new MemberStatusRow(entry?.Address ?? response.Address)
+        {
+            Id = FormatId(status.Member),
+            Cluster = status.ClusterId,
+            Role = entry is not null ? Describe(entry).RoleText(status.Role) : status.Role == Role.Leader ? "leader" : "no member",
+            Leader = status.Leader is { } leader ? FormatId(leader) : null,
+            Term = status.Term,
+            AppliedIndex = status.Applied,
+            Revision = status.Revision,
+            StoreBytes = status.StoreBytes,
+            IsReady = status.NotReadyReason is null,
+            FailuresTolerated = status.FailuresTolerated,
+            Activity = status.Activity,
+            Errors = [.. errors.OfType<string>().Distinct()],
+        };
+    }
+
+    private static RaftKvException MemberMissingError(StatusResponse? byAddress) =>
+        new(byAddress is null ? "The cluster has no address for this "
+            + "member." : $"Member {byAddress.Status!.Member} responds at this member's address, so the address is probably outdated.",
+                WriteOutcome.NotApplied);
+
+    private static string FormatId(long member) => member.ToString(CultureInfo.InvariantCulture);
+
+    private sealed record StatusResponse(MemberAdminClient Member, MemberStatus? Status, RaftKvException? Failure)
+    {
+        public string Address => MemberEndPoint.Format(Member.Address);
+    }
+}

@@ -1,0 +1,250 @@
+using System.Globalization;
+using RaftKv.Audit;
+using RaftKv.Client;
+using RaftKv.Client.Administration;
+using RaftKv.Diagnostics;
+using RaftKv.Etcd.Clients;
+using RaftKv.Hosting.Work;
+using RaftKv.Operations;
+using MemberKind = RaftKv.Node.MemberKind;
+
+namespace RaftKv.Cli.Clusters;
+
+/// <summary>A cluster of RaftKv or etcd servers. It is reached through the client API, so authentication and permissions apply.</summary>
+internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials credentials) : IClusterAdmin
+{
+    private static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan FactsTimeout = TimeSpan.FromMinutes(1);
+
+    // The server first waits for the snapshots of objects, and for the backup of the latest changes.
+    private static readonly TimeSpan EraseTimeout = TimeSpan.FromMinutes(2);
+
+    // The clients for single members, by URL.
+    private readonly Dictionary<string, RaftKvClient> _memberClients = [];
+    private RaftKvClient? _clusterClient;
+
+    private RaftKvClient ClusterClient => _clusterClient ??= Connect(string.Join(',', endpoints), new RaftKvClientOptions().RequestTimeout);
+
+    public async Task<IReadOnlyList<MemberStatusRow>> PollStatusesAsync(CancellationToken cancellationToken) =>
+        await Task.WhenAll(endpoints.Select(url => QueryAsync(url, cancellationToken))).ConfigureAwait(false);
+
+    public async Task<IReadOnlyList<MemberStatusRow>> GetStatusesAsync(CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MemberStatusRow> polled = await PollStatusesAsync(cancellationToken).ConfigureAwait(false);
+        if (polled.Where(row => row.Failure is null).MaxBy(row => (row.Role != "learner", row.Term, row.IsLeader)) is not { } best)
+            return polled;
+        IReadOnlyList<ClusterMember> members =
+            await ClientFor(best.Address).Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false);
+        MemberStatusRow[] all = await Task.WhenAll(
+            members.Select(member => FindMemberStatusAsync(member, polled, cancellationToken))).ConfigureAwait(false);
+        long? leaderApplied = all.Where(row => row.IsLeader).MaxBy(row => row.Term)?.AppliedIndex;
+        return
+        [
+            .. all.Select(
+                row => row.Failure is null && leaderApplied is { } applied ? row with { Lag = Math.Max(0, applied - row.AppliedIndex) } : row),
+            .. polled.Where(row => row.Failure is null && all.All(member => member.Id != row.Id)).Select(row => row with { Role = "no member" }),
+        ];
+    }
+
+    public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken) =>
+        [.. (await ClusterClient.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(Describe)];
+
+    public async Task<string> GetFactsAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken)
+    {
+        await using RaftKvClient client = Connect(member.Address, FactsTimeout);
+        return await client.Administration.CollectFactsAsync(withHashes, cancellationToken).ConfigureAwait(false);
+    }
+
+    public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder change, CancellationToken cancellationToken)
+    {
+        ulong member = unchecked((ulong)change.Member);
+        switch (change.Action)
+        {
+            case MembershipAction.Add or MembershipAction.AddLearner when change.Member != 0:
+                throw new IOException("Servers generate their member IDs; remove --id.");
+            case MembershipAction.Add or MembershipAction.AddLearner:
+                return await AddAsync(PeerUrl(change), change.Action == MembershipAction.AddLearner, cancellationToken).ConfigureAwait(false);
+            case MembershipAction.Remove when change.Force:
+                throw new IOException("--force is not supported for servers; start them with --strict-reconfig-check=false instead.");
+            case MembershipAction.Remove:
+                await ClusterClient.Administration.RemoveMemberAsync(member, cancellationToken).ConfigureAwait(false);
+                return null;
+            case MembershipAction.Promote:
+                await ClusterClient.Administration.PromoteMemberAsync(member, cancellationToken).ConfigureAwait(false);
+                return null;
+            case MembershipAction.Move:
+                await ClusterClient.Administration.MoveMemberAsync(member, PeerUrl(change), cancellationToken).ConfigureAwait(false);
+                return null;
+            case MembershipAction.ActivateFormat:
+                throw new IOException(
+                    "Servers activate a new format automatically when all of them support it. If they have --activate-formats=false, restart them "
+                    + "one by one without that flag.");
+            default:
+                throw new IOException("The etcd API does not support this change. Remove the member, then add a new one.");
+        }
+    }
+
+    public async Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MemberStatusRow> all = await GetStatusesAsync(cancellationToken).ConfigureAwait(false);
+        MemberStatusRow leader = all.Where(row => row.IsLeader).MaxBy(row => row.Term)
+            ?? throw new IOException("The leader is unreachable, and only the leader can transfer leadership. If the cluster has a leader, "
+                + "add its address to --endpoints.");
+        await ClientFor(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Id), cancellationToken).ConfigureAwait(false);
+    }
+
+    public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken)
+    {
+        await foreach (KeyValue pair in ClusterClient.EnumerateAsync(range, options, cancellationToken).ConfigureAwait(false))
+            onPair(pair);
+    }
+
+    public Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
+        ClusterClient.CountAsync(range, null, cancellationToken).AsTask();
+
+    public Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
+        ClusterClient.PutAsync(key, value, null, cancellationToken).AsTask();
+
+    public Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken) =>
+        ClusterClient.DeleteAsync(range, null, cancellationToken).AsTask();
+
+    public Task CompactAsync(long revision, CancellationToken cancellationToken) => ClusterClient.CompactAsync(revision, cancellationToken).AsTask();
+
+    public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken)
+    {
+        await using RaftKvClient client = Connect(string.Join(',', endpoints), EraseTimeout);
+        try
+        {
+            return await client.Administration.EraseAsync(isForced, cancellationToken).ConfigureAwait(false);
+        }
+        catch (RaftKvException refusal) when (refusal.Error == RaftKvError.FormatNotActive)
+        {
+            throw new IOException(
+                "Nothing was erased, because the cluster has not activated the format that an erasure needs. Upgrade all members, restart them "
+                + "without --activate-formats=false (applications: run raftkv activate-format), and erase again. You cannot roll back afterward.",
+                refusal);
+        }
+    }
+
+    public Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken) =>
+        ClusterClient.Administration.DismissFormerMembersAsync(members, cancellationToken);
+
+    public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
+        ClusterClient.Administration.GetErasureStatusAsync(cancellationToken);
+
+    public async Task<WorkResponse> RunWorkOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        await using RaftKvClient client = Connect(string.Join(',', endpoints), new RaftKvClientOptions().RequestTimeout, request.Operation);
+        return await new JobAndQueueOperations(client, TimeProvider.System).RunAsync(request, cancellationToken).ConfigureAwait(false);
+    }
+
+    public Task<IReadOnlyList<string>> DisarmAlarmsAsync(CancellationToken cancellationToken) =>
+        ClusterClient.Administration.DisarmAsync(cancellationToken);
+
+    public Task BackupAsync(Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken) =>
+        endpoints is [var url]
+            ? ClientFor(url).Administration.BackupWithProgressAsync(destination, progress, cancellationToken)
+            : throw new IOException(ServerConnectionOptions.SingleEndpointMessage);
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (RaftKvClient client in _memberClients.Values)
+            await client.DisposeAsync().ConfigureAwait(false);
+        if (_clusterClient is not null)
+            await _clusterClient.DisposeAsync().ConfigureAwait(false);
+    }
+
+    private async Task<(string Id, string Next)> AddAsync(string url, bool isLearner, CancellationToken cancellationToken)
+    {
+        // List the members first. After the change, an etcd cluster may have no quorum until the new member runs.
+        IReadOnlyList<ClusterMember> others = await ClusterClient.Administration.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+        ClusterMember added = await ClusterClient.Administration.AddMemberAsync(url, isLearner, cancellationToken).ConfigureAwait(false);
+        IEnumerable<string> peerEntries = others.SelectMany(
+            other => other.PeerUrls.Select(peerUrl => $"{(other.Name.Length > 0 ? other.Name : FormatId(other.Id))}={peerUrl}"));
+        return (FormatId(added.Id), "Start it with an empty directory, a unique NAME and --name=NAME --initial-cluster-state=existing "
+            + $"--initial-advertise-peer-urls={url} --initial-cluster={string.Join(',', peerEntries)},NAME={url}");
+    }
+
+    private async Task<MemberStatusRow> FindMemberStatusAsync(
+        ClusterMember member, IReadOnlyList<MemberStatusRow> polled, CancellationToken cancellationToken)
+    {
+        ListedMember info = Describe(member);
+        // If any given endpoint uses TLS, never send the password over a connection without TLS.
+        bool needsTls = endpoints.Any(IsSecure);
+        MemberStatusRow? row = polled.FirstOrDefault(row => row.Id == info.Name);
+        foreach (string url in member.ClientUrls.Where(url => IsSecure(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))
+        {
+            if (row is { Failure: null })
+                break;
+            row = polled.FirstOrDefault(row => row.Address == url) ?? await QueryAsync(url, cancellationToken).ConfigureAwait(false);
+            if (row.Failure is null && row.Id != info.Name)
+            {
+                row = UnreachableRow(
+                    url, $"Member {row.Id} responds at the URL that this member advertises; add this member's own URL to --endpoints.");
+            }
+        }
+        row ??= UnreachableRow("", member.ClientUrls.Count == 0 ? "It has not started." : "The member advertises no URL with the scheme of "
+            + "--endpoints; add its URL to --endpoints.");
+        return row with { MembershipEntry = info };
+    }
+
+    private async Task<MemberStatusRow> QueryAsync(string url, CancellationToken cancellationToken)
+    {
+        EndPointStatus status = (await ClientFor(url).Administration.GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false))[0];
+        return status.Failure is not null ? new MemberStatusRow(url) { Failure = status.Failure } : new MemberStatusRow(url)
+        {
+            Id = FormatId(status.MemberId),
+            Cluster = FormatId(status.ClusterId),
+            Role = status.LeaderId == status.MemberId ? "leader" : status.IsLearner ? "learner" : "follower",
+            Leader = status.LeaderId == 0 ? null : FormatId(status.LeaderId),
+            Term = (long)status.Term,
+            AppliedIndex = (long)status.Applied,
+            Revision = status.Revision,
+            StoreBytes = status.StoreBytes,
+            IsReady = status.LeaderId != 0,
+            Errors = status.Errors,
+        };
+    }
+
+    private RaftKvClient ClientFor(string url)
+    {
+        lock (_memberClients)
+            return _memberClients.TryGetValue(url, out RaftKvClient? known) ? known : _memberClients[url] = Connect(url, StatusTimeout);
+    }
+
+    private RaftKvClient Connect(string urls, TimeSpan timeout, string? command = null) => new(new RaftKvClientOptions
+    {
+        // Monitoring polls the status of jobs and queues, and its reads would flood the audit trail.
+        OperatorAccount = AuditTrail.IsStatusQuery(command) ? null : AuditEntry.ProcessOsAccount,
+        OperatorCommand = command,
+        EndPoints = urls,
+        TrustedCaFile = credentials.TrustedRootsFile,
+        CertificateFile = credentials.CertificateFile,
+        KeyFile = credentials.CertificateFile is { } certificate ? credentials.KeyFile ?? certificate : null,
+        User = credentials.User,
+        Password = credentials.User is null ? null : credentials.Password,
+        RequestTimeout = timeout,
+        ConnectTimeout = StatusTimeout,
+    });
+
+    private static MemberStatusRow UnreachableRow(string url, string reason) =>
+        new(url) { Failure = new RaftKvException(reason, WriteOutcome.NotApplied) };
+
+    private static ListedMember Describe(ClusterMember member) => ListedMember.Of(
+        new MemberEntry
+        {
+            Member = unchecked((long)member.Id),
+            Kind = member.IsLearner ? MemberKind.Learner : MemberKind.Voter,
+            Address = string.Join(',', member.PeerUrls),
+        },
+        FormatId(member.Id),
+        member.Name);
+
+    private static string PeerUrl(MembershipOrder change) => change.Address!.Contains("://", StringComparison.Ordinal)
+        ? change.Address
+        : throw new IOException($"A server's peer address is a URL, such as http://{change.Address}.");
+
+    private static bool IsSecure(string url) => url.StartsWith("https://", StringComparison.Ordinal);
+
+    private static string FormatId(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,96 @@
+using RaftKv.Backups;
+using RaftKv.Cli.Tools;
+using RaftKv.Encryption;
+
+namespace RaftKv.Cli.Directories;
+
+/// <summary>
+/// The content of an encrypted file or of a backup chain's full backup, in a private temporary folder. Commands need the copy because they seek in
+/// the file.
+/// </summary>
+internal sealed class ExtractedBackupFile : IDisposable
+{
+    private const string OriginalNameHint = "A file of a backup chain can be read only under its original name.";
+
+    private readonly DirectoryInfo _folder = ScratchFolder.Create("unwrapped");
+
+    private ExtractedBackupFile()
+    {
+    }
+
+    public string Path => System.IO.Path.Combine(_folder.FullName, "backup");
+
+    /// <summary>Why the copy ends early, or null if it is complete.</summary>
+    public string? DamageReason { get; private set; }
+
+    private static ReadOnlySpan<byte> UnencryptedChainMagic => "RKBK\u0001"u8;
+
+    /// <summary>Copies and verifies the content. Returns null if there is no such file, or if it can be read as it is.</summary>
+    /// <param name="path">The file.</param>
+    /// <param name="displayName">What messages call the file.</param>
+    /// <param name="keys">The keys to choose from.</param>
+    /// <param name="allowPartial">Whether to return the content that precedes any damage, if that is the start of a store's backup.</param>
+    /// <exception cref="IOException">The file is truncated, damaged or renamed, or holds only changes.</exception>
+    /// <exception cref="RaftKvException">The file needs another key.</exception>
+    public static ExtractedBackupFile? Open(string path, string displayName, BackupKeyRing keys, bool allowPartial = false)
+    {
+        if (!File.Exists(path))
+            return null;
+        BackupFileName? name = BackupFileName.Parse(System.IO.Path.GetFileName(path));
+        if (name is { IsFull: false })
+        {
+            throw new IOException(
+                $"{displayName} holds only changes, and is not a full backup. Specify a .full file, or verify the whole backup chain "
+                + $"with raftkv snapshot status {System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(path))}");
+        }
+        using FileStream file = File.OpenRead(path);
+        try
+        {
+            return name is null ? Decrypt(file, displayName, keys, allowPartial) : Copy(allowPartial, copy =>
+            {
+                foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.Read(name, file, keys))
+                    copy.Write(piece.Span);
+            });
+        }
+        catch (InvalidDataException damage)
+        {
+            throw new IOException(
+                $"{displayName} cannot be {(name is null ? "decrypted" : "read")}: {damage.Message}. {OriginalNameHint} "
+                + "If it was not renamed, use another copy of the file, or another backup.", damage);
+        }
+    }
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    private static ExtractedBackupFile? Decrypt(FileStream file, string displayName, BackupKeyRing keys, bool allowPartial)
+    {
+        using DecryptingStream content = new(file, EncryptedBackupFormat.StandaloneBackupName, keys, displayName);
+        if (content.KeyId != 0)
+            return Copy(allowPartial, content.CopyTo);
+        Span<byte> start = stackalloc byte[UnencryptedChainMagic.Length];
+        return start[..content.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(UnencryptedChainMagic)
+            ? throw new IOException($"{displayName} was renamed. {OriginalNameHint}")
+            : null;
+    }
+
+    private static ExtractedBackupFile Copy(bool allowPartial, Action<Stream> fill)
+    {
+        ExtractedBackupFile copy = new();
+        try
+        {
+            using FileStream content = OwnerOnlyFiles.Create(copy.Path);
+            fill(content);
+            return copy;
+        }
+        catch (Exception e)
+        {
+            if (allowPartial && e is InvalidDataException && StoreBackupFile.IsStoreBackup(copy.Path))
+            {
+                copy.DamageReason = e.Message;
+                return copy;
+            }
+            copy.Dispose();
+            throw;
+        }
+    }
+}

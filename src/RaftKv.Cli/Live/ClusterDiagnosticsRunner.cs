@@ -1,0 +1,81 @@
+using System.Text.Json;
+using RaftKv.Cli.Clusters;
+using RaftKv.Cli.Tools;
+using RaftKv.Diagnostics;
+
+namespace RaftKv.Cli.Live;
+
+/// <summary>Diagnoses a running cluster. It checks up to three times, so that transient problems are not reported.</summary>
+internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, ToolOutput output)
+{
+    private const int AttemptsMax = 3;
+
+    private static readonly string[] TransientChecks = [CheckNames.Quorum, CheckNames.Member, CheckNames.Lag, CheckNames.Hash];
+
+    /// <returns>The latest facts, the findings, and the latest facts with hashes, which are null if hashes were skipped.</returns>
+    public async Task<(ClusterFacts Facts, IReadOnlyList<Finding> Findings, ClusterFacts? Hashed)> RunAsync(
+        bool withHashes, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
+        if (members.All(member => member.Failure is not null))
+            throw MemberErrorAggregator.Combine(members.Select(member => member.Failure!));
+        MemberStatusRow[] reachable =
+            [.. members.Where(member => member.Failure is null).OrderByDescending(member => (member.IsLeader, member.Term))];
+        ClusterFacts? previousFacts = null;
+        ClusterFacts? factsWithHashes = null;
+        for (int attempt = 1; ; attempt++)
+        {
+            ClusterFacts facts = await CollectFactsAsync(reachable, withHashes, cancellationToken).ConfigureAwait(false);
+            // Name the cluster as "raftkv status" does. For servers, that is the cluster ID.
+            facts.Cluster = reachable[0].Cluster;
+            IReadOnlyList<Finding> findings = ClusterDiagnoser.Evaluate(facts, previousFacts);
+            if (withHashes)
+                factsWithHashes = facts;
+            if (attempt == AttemptsMax
+                || (!findings.Any(finding => TransientChecks.Contains(finding.Check)) && ClusterDiagnoser.IsConclusive(facts, previousFacts)))
+                return (facts, findings, factsWithHashes);
+            // Hash again only if there was a finding about the hashes.
+            withHashes &= findings.Any(finding => finding.Check == CheckNames.Hash);
+            previousFacts = previousFacts?.FindLeader() is null ? facts : previousFacts;
+            output.ShowWaiting("checking again, to rule out temporary problems");
+            await Task.Delay(ClusterDiagnoser.LagSampleInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    // The first member reports on all members that it can reach. Members that are partitioned from it are queried directly.
+    private async Task<ClusterFacts> CollectFactsAsync(MemberStatusRow[] reachable, bool withHashes, CancellationToken cancellationToken)
+    {
+        ClusterFacts? merged = null;
+        List<RaftKvException> failures = [];
+        foreach (MemberStatusRow member in reachable.Where(
+            member => merged?.Answers.Any(response => merged.NameOf(response.Id) == member.Id) != true))
+        {
+            try
+            {
+                string json = await cluster.GetFactsAsync(member, withHashes && merged is null, cancellationToken).ConfigureAwait(false);
+                ClusterFacts reported = Parse(member, json);
+                merged ??= reported;
+                IEnumerable<MemberFacts> listed = reported.Answers.Where(response => merged.Members.Any(known => known.Id == response.Id));
+                merged.Answers = [.. merged.Answers.UnionBy(listed, response => response.Id)];
+            }
+            catch (RaftKvException failure)
+            {
+                failures.Add(failure);
+            }
+        }
+        return merged ?? throw MemberErrorAggregator.Combine(failures);
+    }
+
+    private static ClusterFacts Parse(MemberStatusRow member, string json)
+    {
+        try
+        {
+            return ClusterFacts.Parse(json);
+        }
+        catch (JsonException e)
+        {
+            throw new IOException(
+                $"The diagnostic data of {member.Address} cannot be read; use the raftkv tool of the same release as that member. {e.Message}", e);
+        }
+    }
+}

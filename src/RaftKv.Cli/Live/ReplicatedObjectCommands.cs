@@ -1,0 +1,133 @@
+using System.CommandLine;
+using System.Text;
+using System.Text.Json.Nodes;
+using RaftKv.Cli.Clusters;
+using RaftKv.Cli.Tools;
+using RaftKv.Diagnostics;
+using RaftKv.Operations;
+
+namespace RaftKv.Cli.Live;
+
+/// <summary><c>raftkv objects</c>: the replicated objects of an application.</summary>
+internal static class ReplicatedObjectCommands
+{
+    private static readonly string[] Columns =
+        ["name", "member", "version", "latestVersion", "snapshotBytes", "snapshotRevision", "snapshotAgeSeconds", "entries", "applying"];
+
+    public static Command Create(ToolOutput output, Func<ClusterConnectionOptions> options) => new(
+        "objects", "applications: inspect replicated objects")
+    {
+        List(output, options()),
+        Show(output, options()),
+        Log(output, options()),
+        Skip(output, options()),
+    };
+
+    /// <summary>One row for each replica.</summary>
+    public static IEnumerable<JsonObject> ReplicaRows(ClusterFacts facts) => ReplicatedObjectChecks.Replicas(facts).Select(
+        static replica => new JsonObject
+    {
+        ["name"] = replica.Facts.Name,
+        ["member"] = replica.Member,
+        ["version"] = replica.Facts.Version,
+        ["latestVersion"] = replica.Facts.LatestVersion,
+        ["snapshotBytes"] = replica.Facts.SnapshotBytes,
+        ["snapshotRevision"] = replica.Facts.SnapshotRevision,
+        ["snapshotAgeSeconds"] = replica.Facts.SnapshotAgeSeconds,
+        ["entries"] = replica.Facts.Entries,
+        ["applying"] = replica.Facts.Applying,
+        ["warning"] = replica.Facts.Warning,
+        ["fault"] = replica.Facts.Fault,
+    });
+
+    private static Command List(ToolOutput output, ClusterConnectionOptions options) => options.Bind(
+        new Command("list", "show every replica with its version, its last snapshot and its warning or fault"),
+        async (cluster, _, format, cancellationToken) =>
+        {
+            ClusterFacts facts = (await CollectFactsAsync(cluster, cancellationToken).ConfigureAwait(false)).Facts;
+            (JsonObject[] rows, int unlisted) = ([.. ReplicaRows(facts)], ReplicatedObjectChecks.CountUnlisted(facts));
+            string[] unreachable = [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(static member => member.Name)];
+            if (format == "json")
+            {
+                JsonArray missing = new([.. unreachable.Select(static name => JsonValue.Create(name))]);
+                output.Report(format, new JsonObject { ["objects"] = new JsonArray(rows), ["unlisted"] = unlisted, ["notExamined"] = missing });
+                return;
+            }
+            if (rows.Length == 0)
+                output.WriteLine("No member has an object open.");
+            else
+                output.WriteTable(rows, Columns);
+            if (unlisted > 0)
+                output.WriteLine($"Not listed: {FindingFormatter.FormatCount(unlisted, "more replica")}.");
+            if (unreachable.Length > 0)
+                output.WriteLine($"No response from {FindingFormatter.FormatMembers(unreachable)}.");
+            foreach (Finding finding in ReplicatedObjectChecks.Run(facts))
+                output.WriteLine(finding.Text);
+        });
+
+    private static Command Show(ToolOutput output, ClusterConnectionOptions options)
+    {
+        Argument<string> name = NameArgument();
+        return options.Bind(new Command("show", "print the current state as JSON") { name }, async (cluster, parsed, _, cancellationToken) =>
+        {
+            OperatorRequest request = new(OperatorRequest.ObjectState) { Object = parsed.GetValue(name) };
+            foreach (string line in (await RunAsync(cluster, request, cancellationToken).ConfigureAwait(false)).Split('\n'))
+                output.WriteLine(line.TrimEnd('\r'));
+        });
+    }
+
+    private static Command Log(ToolOutput output, ClusterConnectionOptions options)
+    {
+        Argument<string> name = NameArgument();
+        Command command = new("log", "list the commands after the last snapshot") { name };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            OperatorRequest request = new(OperatorRequest.ObjectLog) { Object = parsed.GetValue(name) };
+            JsonArray commands = JsonNode.Parse(await RunAsync(cluster, request, cancellationToken).ConfigureAwait(false))!.AsArray();
+            if (format == "json")
+                output.Report(format, new JsonObject { ["commands"] = commands });
+            else
+                output.WriteTable([.. commands.Select(static row => row!.AsObject())], ["position", "name", "failed"], showsEmpty: true);
+        });
+    }
+
+    private static Command Skip(ToolOutput output, ClusterConnectionOptions options)
+    {
+        (Argument<string> name, Option<bool> confirmed) = (NameArgument(), ToolOutput.YesOption());
+        Argument<string> position = new("position") { Description = "the command's position from the fault or the log, such as 1042.0" };
+        Command command = new("skip", "discard a command that stops the object") { name, position, confirmed };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            OperatorRequest request = new(OperatorRequest.SkipObjectCommand) { Object = parsed.GetValue(name), Position = parsed.GetValue(position) };
+            output.Confirm(parsed.GetValue(confirmed), $"The command at {request.Position} is discarded, even if its caller saw it succeed.");
+            await RunAsync(cluster, request, cancellationToken).ConfigureAwait(false);
+            output.Report(format, new JsonObject { ["skipped"] = request.Position }, $"The command at {request.Position} is skipped.");
+        });
+    }
+
+    private static Argument<string> NameArgument() => new("name") { Description = "the object's name" };
+
+    private static async Task<(MemberStatusRow[] Reached, ClusterFacts Facts)> CollectFactsAsync(
+        IClusterAdmin cluster, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
+        MemberStatusRow[] reachable = [.. members.Where(static member => member.Failure is null).OrderByDescending(static member => member.IsLeader)];
+        if (reachable.Length == 0)
+            throw MemberErrorAggregator.Combine(members.Select(static member => member.Failure!));
+        return (reachable, ClusterFacts.Parse(await cluster.GetFactsAsync(reachable[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
+    }
+
+    // Prefers a member whose replica is running, and then any member that has the object open.
+    private static async Task<string> RunAsync(IClusterAdmin cluster, OperatorRequest request, CancellationToken cancellationToken)
+    {
+        if (cluster is not EmbeddedClusterAdmin application)
+            throw new IOException("Replicated objects run in an application, not in a server. Name the application's members with --peers.");
+        (MemberStatusRow[] reachable, ClusterFacts facts) = await CollectFactsAsync(cluster, cancellationToken).ConfigureAwait(false);
+        MemberStatusRow chosen = reachable.MaxBy(member => ReplicatedObjectChecks.Replicas(facts)
+            .Where(replica => replica.Member == member.Id && replica.Facts.Name == request.Object)
+            .Select(static replica => replica.Facts.Fault is null ? 2 : 1).DefaultIfEmpty().Max())!;
+        using MemoryStream text = new();
+        await application.RunObjectOperationAsync(chosen, request, text, cancellationToken).ConfigureAwait(false);
+        return Encoding.UTF8.GetString(text.GetBuffer(), 0, (int)text.Length);
+    }
+}

@@ -1,0 +1,140 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Etcd;
+using RaftKv.Raft;
+
+namespace RaftKv.Cli.Logs;
+
+/// <summary>
+/// The logger provider for the libraries. If a message mentions a member whose etcd ID is unknown, it and all later messages are queued until the ID
+/// has been looked up. The lookup is asynchronous, because the store may be waiting for the thread that logs.
+/// </summary>
+internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) : ILoggerProvider
+{
+    private const int QueuedMax = 1000;
+
+    private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LookupInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _lock = new();
+
+    // When the queue is full, the oldest messages are written with the IDs known so far.
+    private readonly Queue<LibraryLogEvent> _queue = [];
+    private KeyValueStore? _store;
+    private bool _isLookingUp;
+    private DateTimeOffset _lastLookupAt;
+
+    /// <summary>Starts using a store to look up member IDs.</summary>
+    public Task AttachAsync(KeyValueStore store)
+    {
+        Volatile.Write(ref _store, store);
+        return LoadMemberIdsAsync();
+    }
+
+    /// <summary>Reads the etcd member IDs from the store.</summary>
+    public async Task LoadMemberIdsAsync()
+    {
+        if (Volatile.Read(ref _store) is not { } store)
+            return;
+        DateTimeOffset now = time.GetUtcNow();
+        try
+        {
+            foreach (EtcdMember member in await store.ListEtcdMembersAsync().ConfigureAwait(false))
+                log.MemberIds.Register(member.Id);
+        }
+        catch (RaftKvException)
+        {
+            // The store has stopped or is being rebuilt, and logs that itself.
+        }
+        lock (_lock)
+        {
+            _lastLookupAt = now;
+            FlushQueue(static _ => false);
+        }
+    }
+
+    public ILogger CreateLogger(string categoryName) => new Logger(this, categoryName);
+
+    /// <summary>Writes the queued messages.</summary>
+    public void Dispose()
+    {
+        lock (_lock)
+            FlushQueue(static _ => true);
+    }
+
+    // The store logs compactions at debug level, but etcd logs them at info level. So the store's debug messages must reach LibraryLogEvent.
+    private bool IsEnabled(string category, LogLevel level) =>
+        log.IsEnabled(level == LogLevel.Debug && category == typeof(KeyValueStore).FullName && !log.IsEnabled(level) ? LogLevel.Information : level);
+
+    private void Enqueue(LogLevel level, string category, int id, string text, (string, object?)[] fields)
+    {
+        lock (_lock)
+        {
+            _queue.Enqueue(new LibraryLogEvent(time.GetUtcNow(), level, category, id, text, fields));
+            FlushQueue(_ => _queue.Count > QueuedMax);
+            if (_queue.Count == 0 || _isLookingUp)
+                return;
+            _isLookingUp = true;
+        }
+        _ = Task.Run(LookupLoopAsync);
+    }
+
+    private async Task LookupLoopAsync()
+    {
+        using PeriodicTimer timer = new(LookupInterval, time);
+        do
+        {
+            await LoadMemberIdsAsync().ConfigureAwait(false);
+            lock (_lock)
+            {
+                FlushQueue(first => (time.GetUtcNow() - first.Time).Duration() > LookupTimeout);
+                _isLookingUp = _queue.Count > 0;
+                if (!_isLookingUp)
+                    return;
+            }
+        }
+        while (await timer.WaitForNextTickAsync().ConfigureAwait(false));
+    }
+
+    // Whether all IDs in a message are known. A membership change waits for one more lookup, because a new member is recorded only just before it is
+    // added.
+    private bool AreIdsKnown(LibraryLogEvent logEvent) =>
+        logEvent.Nodes.All(log.MemberIds.Contains) && (!logEvent.MayMentionNewMembers || _lastLookupAt - logEvent.Time >= LookupInterval);
+
+    private void FlushQueue(Func<LibraryLogEvent, bool> isDue)
+    {
+        while (_queue.TryPeek(out LibraryLogEvent? first) && (AreIdsKnown(first) || isDue(first)))
+        {
+            foreach (NodeId node in first.Nodes)
+                log.MemberIds.RegisterFallback(node);
+            _queue.Dequeue().WriteTo(log);
+        }
+    }
+
+    private sealed class Logger(LibraryLoggerProvider provider, string category) : ILogger
+    {
+        private const string TemplateKey = "{OriginalFormat}";
+        private const string GrpcCallCategory = "Grpc.AspNetCore.Server.ServerCallHandler";
+
+        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => provider.IsEnabled(category, logLevel);
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            // gRPC logs an error when a client cancels while its request is being read. Under overload, that happens thousands of times.
+            if (exception is IOException or OperationCanceledException && category == GrpcCallCategory)
+                logLevel = LogLevel.Debug;
+            if (!IsEnabled(logLevel))
+                return;
+            IEnumerable<(string, object?)> fields = (state as IReadOnlyList<KeyValuePair<string, object?>> ?? [])
+                .Where(field => field.Key != TemplateKey).Select(field => (ToKebabCase(field.Key), field.Value));
+            if (exception is not null)
+                fields = fields.Append(("error", exception.ToString()));
+            provider.Enqueue(logLevel, category, eventId.Id, formatter(state, exception), [.. fields]);
+        }
+
+        // Converts a name to etcd's field style, such as expected-duration.
+        private static string ToKebabCase(string argument) => string.Concat(
+            argument.Select((letter, index) => char.IsUpper(letter) ? (index == 0 ? "" : "-") + char.ToLowerInvariant(letter) : $"{letter}"));
+    }
+}

@@ -1,0 +1,123 @@
+using System.CommandLine;
+using RaftKv.Cli.Directories;
+using RaftKv.Encryption;
+using RaftKv.EtcdFiles;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Cli.Offline;
+
+/// <summary>
+/// The files of a stopped member, or a store's backup. A member's directory is locked, so that the member cannot start in the meantime.
+/// </summary>
+internal sealed class OfflineMemberFiles : IDisposable
+{
+    private readonly List<IDisposable> _opened = [];
+    private readonly List<(string Name, IStorageDirectory Files)> _stores = [];
+    private string? _root;
+
+    private OfflineMemberFiles(string path) => Path = path;
+
+    /// <summary>The path that the user gave.</summary>
+    public string Path { get; }
+
+    /// <summary>Whether the path is a backup instead of a member's directory.</summary>
+    public bool IsBackup => _root is null;
+
+    /// <summary>Why only the first part of the backup could be read, or null.</summary>
+    public string? DamageReason { get; private set; }
+
+    /// <summary>The key-value stores, by folder. A member has one, a host has one per group, and a custom state machine has none.</summary>
+    public IReadOnlyList<(string Name, IStorageDirectory Files)> Stores => _stores;
+
+    /// <summary>The option that names the data directory.</summary>
+    public static Option<string> DataDirOption() => new("--data-dir")
+    {
+        Description = "the data directory of a stopped server or application, a store's backup file, or a .full file of a backup folder",
+        Required = true,
+    };
+
+    /// <summary>Finds the store's directory in the data directory of a server or an application.</summary>
+    /// <exception cref="IOException">There is no store. The message describes what was found instead.</exception>
+    public static string FindStoreDirectory(string dataDirectory)
+    {
+        if (DataDirectoryLayout.IsStore(dataDirectory))
+            return dataDirectory;
+        if (DataDirectoryLayout.StorePath(dataDirectory) is var store && DataDirectoryLayout.IsStore(store))
+            return store;
+        if (File.Exists(dataDirectory))
+            throw new IOException($"{dataDirectory} is a file. If it is a snapshot, use raftkv snapshot status or raftkv snapshot restore.");
+        if (EtcdDirectory.Exists(dataDirectory))
+            throw new IOException($"{dataDirectory} holds etcd data that RaftKv has not imported yet; use raftkv check-etcd to check that data.");
+        string[] subdirectories = Directory.Exists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
+        string? suggestion = subdirectories.Order(StringComparer.Ordinal).FirstOrDefault(
+            child => DataDirectoryLayout.IsStore(child) || DataDirectoryLayout.ContainsMember(child));
+        throw new IOException($"{dataDirectory} holds no member{(suggestion is null ? "" : $", but {suggestion} does; specify that directory")}.");
+    }
+
+    /// <summary>Opens the files below a data directory, or a backup.</summary>
+    /// <param name="path">The directory or the file.</param>
+    /// <param name="readKeys">Returns the keys for an encrypted backup.</param>
+    /// <param name="allowPartial">Whether to open a backup that can be unwrapped only in part. See <see cref="DamageReason"/>.</param>
+    /// <exception cref="IOException">A member is running in the directory, or the directory holds no member.</exception>
+    public static OfflineMemberFiles Open(string path, Func<BackupKeyRing> readKeys, bool allowPartial = false)
+    {
+        OfflineMemberFiles files = new(path);
+        try
+        {
+            ExtractedBackupFile? copy = File.Exists(path) ? ExtractedBackupFile.Open(path, path, readKeys(), allowPartial) : null;
+            if (copy is not null)
+                files._opened.Add(copy);
+            files.DamageReason = copy?.DamageReason;
+            if (StoreBackupFile.IsStoreBackup(copy?.Path ?? path))
+                files._stores.Add(("store", new StoreBackupFile(path, copy?.Path)));
+            else
+                files.OpenMember(FindStoreDirectory(path));
+            return files;
+        }
+        catch (Exception e)
+        {
+            files.Dispose();
+            if (e is Storage.StorageLockedException)
+                throw new IOException($"{path} is in use by a running member; stop it first.", e);
+            throw;
+        }
+    }
+
+    /// <summary>Opens the log. Returns null for a backup, or if an application uses a custom log store.</summary>
+    /// <param name="walDirectory">The value of <c>--wal-dir</c>.</param>
+    /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
+    public IStorageDirectory? OpenLog(string? walDirectory) =>
+        _root is not null && WalDirectoryLocator.Find(_root, walDirectory) is { } log ? Track(OsDirectory.Open(log)) : null;
+
+    /// <summary>Returns the only key-value store.</summary>
+    /// <exception cref="IOException">There is none, or there are several.</exception>
+    public IStorageDirectory RequireStore() => _stores is [var only] ? only.Files : throw new IOException(_stores.Count == 0
+        ? $"{Path} holds no {MvccStore.FileName}: either its state machine is not a key-value store, or the file is lost."
+        : $"{Path} holds the stores of several groups; specify the {MvccStore.FileName} of one, such as the one in {_stores[^1].Files.Path}.");
+
+    public void Dispose()
+    {
+        foreach (IDisposable opened in Enumerable.Reverse(_opened))
+            opened.Dispose();
+    }
+
+    private void OpenMember(string root)
+    {
+        _opened.Add(Track(OsDirectory.Open(root)).Lock());
+        _root = root;
+        string groups = System.IO.Path.Combine(root, "groups");
+        string[] folders = [System.IO.Path.Combine(root, "store"), .. Directory.Exists(groups) ? Directory.GetDirectories(groups) : []];
+        foreach (string folder in folders.Where(folder => File.Exists(System.IO.Path.Combine(folder, MvccStore.FileName))))
+            _stores.Add((System.IO.Path.GetRelativePath(root, folder), Track(OsDirectory.Open(folder))));
+        // A server always has a key-value store, whereas an application may use a custom state machine.
+        if (root != Path)
+            RequireStore();
+    }
+
+    private IStorageDirectory Track(IStorageDirectory directory)
+    {
+        _opened.Add(directory);
+        return directory;
+    }
+}

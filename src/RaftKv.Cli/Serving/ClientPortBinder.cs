@@ -1,0 +1,109 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using RaftKv.Cli.Settings;
+using RaftKv.Etcd;
+using RaftKv.Etcd.Listening;
+
+namespace RaftKv.Cli;
+
+/// <summary>
+/// Opens the client ports, and restricts each to its kind of traffic. This matters because metrics ports often have no TLS and are open to anyone.
+/// </summary>
+internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
+{
+    private static readonly PathString[] MonitoringPaths = ["/metrics", "/health", "/livez", "/readyz"];
+
+    private readonly string[] _allowedHosts = settings.AllowedHosts;
+
+    public void Listen(KestrelServerOptions kestrel)
+    {
+        ApiPortBinder ports = ApiPortBinder.ForDedicatedServer(kestrel, kestrel.ApplicationServices);
+        kestrel.AddServerHeader = false;
+        if (settings.KeepAlive is var (interval, timeout))
+            (kestrel.Limits.Http2.KeepAlivePingDelay, kestrel.Limits.Http2.KeepAlivePingTimeout) = (WholeSeconds(interval), WholeSeconds(timeout));
+        foreach (ClientListenAddress listener in settings.Listeners)
+        {
+            listener.RemoveStaleSocket();
+            // Applies to the endpoints that are added next. It tags each connection with its listener, which requests then see as a feature.
+            kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
+            {
+                connection.Features.Set(listener);
+                return next(connection);
+            }));
+            ports.Listen(listener.Address, listener.IsSecure ? tls ?? throw new UnreachableException(
+                "A TLS port was configured without certificates.") : null);
+        }
+        kestrel.Limits.Http2.MaxStreamsPerConnection = settings.StreamsMax;
+    }
+
+    /// <summary>Binds a socket. As in etcd, both 0.0.0.0 and [::] accept IPv4 and IPv6.</summary>
+    public Socket Bind(EndPoint address)
+    {
+        if (address is not IPEndPoint ipEndPoint)
+            return SocketTransportOptions.CreateDefaultBoundListenSocket(address);
+        bool isAny = ClientListenAddress.ToDualStack(ipEndPoint) is IPEndPoint dualStack && dualStack.Address.Equals(IPAddress.IPv6Any);
+        IPEndPoint bindAddress = isAny ? new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, ipEndPoint.Port) : ipEndPoint;
+        Socket socket = new(bindAddress.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            if (isAny && Socket.OSSupportsIPv6)
+                socket.DualMode = true;
+            // On Unix, .NET always sets SO_REUSEADDR, and this option adds SO_REUSEPORT.
+            if (settings.SharesPorts)
+                socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
+            socket.Bind(bindAddress);
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Whether a request has arrived at a port that serves gRPC.</summary>
+    public static bool ServesGrpc(HttpContext context) =>
+        context.Features.GetRequiredFeature<ClientListenAddress>().TrafficKind is ClientListenAddress.GrpcAndHttp or ClientListenAddress.Grpc;
+
+    public void UseTrafficFilter(WebApplication app)
+    {
+        if (_allowedHosts.Length > 0 || settings.Listeners.Any(listener => listener.TrafficKind != ClientListenAddress.GrpcAndHttp))
+            app.Use(FilterRequestAsync);
+    }
+
+    // Kestrel checks its connections once a second, and rejects shorter intervals.
+    private static TimeSpan WholeSeconds(TimeSpan time) => TimeSpan.FromSeconds(Math.Ceiling(time.TotalSeconds));
+
+    private Task FilterRequestAsync(HttpContext context, RequestDelegate next)
+    {
+        HttpRequest request = context.Request;
+        bool isGrpc = context.GetEndpoint()?.Metadata.GetMetadata<Grpc.AspNetCore.Server.GrpcMethodMetadata>() is not null;
+        string traffic = context.Features.GetRequiredFeature<ClientListenAddress>().TrafficKind;
+        bool isServed = traffic switch
+        {
+            ClientListenAddress.Metrics => MonitoringPaths.Any(request.Path.StartsWithSegments),
+            ClientListenAddress.Grpc => isGrpc,
+            ClientListenAddress.Http => !isGrpc,
+            _ => true,
+        };
+        if (!isServed)
+            return RefuseAsync(context, StatusCodes.Status404NotFound, "404 page not found\n");
+        // Protects against DNS rebinding, where a web page's host name is made to resolve to this server.
+        bool checksHost = _allowedHosts.Length > 0 && !isGrpc && !request.IsHttps && traffic != ClientListenAddress.Metrics;
+        return checksHost && !_allowedHosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
+            ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")
+            : next(context);
+    }
+
+    private static Task RefuseAsync(HttpContext context, int status, string text)
+    {
+        context.Response.StatusCode = status;
+        return context.Response.WriteAsync(text);
+    }
+}

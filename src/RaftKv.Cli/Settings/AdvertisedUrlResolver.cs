@@ -1,0 +1,28 @@
+using System.Net;
+using System.Net.NetworkInformation;
+using System.Net.Sockets;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>
+/// Determines a member's advertised URLs. A member that listens on 0.0.0.0 and advertises nothing uses the address of its default route.
+/// </summary>
+internal static class AdvertisedUrlResolver
+{
+    public static string[] ForPeers(FlagValues values) => Read(values, "initial-advertise-peer-urls", "listen-peer-urls");
+
+    public static string[] ForClients(FlagValues values) => Read(values, "advertise-client-urls", "listen-client-urls");
+
+    private static string[] Read(FlagValues values, string advertiseFlag, string listenFlag) =>
+        !values.IsSet(advertiseFlag) && values.GetUrls(listenFlag) is [var first, ..] && new Uri(first) is { Host: "0.0.0.0" } wildcard
+            && DefaultAddress() is { } address
+            ? [$"http://{address}:{wildcard.Port}"]
+            : values.GetUrls(advertiseFlag);
+
+    private static IPAddress? DefaultAddress() => NetworkInterface.GetAllNetworkInterfaces().Select(nic => nic.GetIPProperties())
+        .Where(nic => nic.GatewayAddresses.Any(gateway => IsSpecificIPv4Address(gateway.Address)))
+        .SelectMany(nic => nic.UnicastAddresses).Select(unicast => unicast.Address).FirstOrDefault(IsSpecificIPv4Address);
+
+    private static bool IsSpecificIPv4Address(IPAddress address) =>
+        address.AddressFamily == AddressFamily.InterNetwork && !address.Equals(IPAddress.Any);
+}

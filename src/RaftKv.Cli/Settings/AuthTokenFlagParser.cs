@@ -1,0 +1,37 @@
+using RaftKv.Etcd;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>Reads <c>--auth-token</c>: simple, or jwt and its options after commas.</summary>
+internal static class AuthTokenFlagParser
+{
+    private static readonly string[] KnownOptions = ["sign-method", "priv-key", "pub-key", "ttl"];
+
+    /// <returns>The options; null for simple tokens.</returns>
+    public static JwtOptions? Read(string text)
+    {
+        // The messages do not quote the text, because users mistake this flag for a token or paste a key into it.
+        string[] parts = text.Split(',');
+        if (parts is ["simple" or ""])
+            return null;
+        if (parts[0] != "jwt")
+            throw new SettingsException("unknown token provider: --auth-token must be simple or jwt");
+        Dictionary<string, string> options = [];
+        foreach (string[] option in parts.Skip(1).Select(part => part.Split('=', 2)))
+        {
+            if (option.Length < 2 || !KnownOptions.Contains(option[0]))
+                throw new SettingsException($"--auth-token has an unknown option; the options are {string.Join(", ", KnownOptions)}");
+            options[option[0]] = option[1];
+        }
+        return new JwtOptions
+        {
+            SignMethod = options.GetValueOrDefault("sign-method") is { Length: 5 } method
+                ? method
+                : throw new SettingsException("--auth-token=jwt needs a sign-method, such as RS256"),
+            PrivateKeyFile = options.GetValueOrDefault("priv-key"),
+            PublicKeyFile = options.GetValueOrDefault("pub-key"),
+            TimeToLive = GoFlagParser.ParseDuration(options.GetValueOrDefault("ttl", "5m"))
+                ?? throw new SettingsException($"--auth-token has the ttl \"{options["ttl"]}\", which is not a duration"),
+        };
+    }
+}

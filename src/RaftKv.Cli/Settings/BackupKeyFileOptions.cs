@@ -1,0 +1,64 @@
+using System.Collections;
+using System.CommandLine;
+using RaftKv.Encryption;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>The options for the backup encryption keys, of the server and of every command that reads or writes backups.</summary>
+internal sealed class BackupKeyFileOptions(IDictionary variables)
+{
+    public const string CurrentKeyFlag = "backup-encryption-key-file";
+    public const string PreviousKeyFlag = "previous-backup-encryption-key-file";
+
+    private readonly Option<string?> _currentKeyOption = new($"--{CurrentKeyFlag}") { Description = "a file with the key of encrypted backups" };
+    private readonly Option<string?> _previousKeyOption = new($"--{PreviousKeyFlag}") { Description = "a file with the key from before a rotation" };
+
+    /// <summary>Reads the server's keys.</summary>
+    /// <exception cref="SettingsException">A file cannot be read, or holds no valid key.</exception>
+    public static (string? Current, string? Previous) Read(FlagValues values) =>
+        (ReadKeyFile($"--{CurrentKeyFlag}", values.GetTextOrNull(CurrentKeyFlag)), ReadKeyFile(
+            $"--{PreviousKeyFlag}", values.GetTextOrNull(PreviousKeyFlag)));
+
+    public Command AddTo(Command command)
+    {
+        command.Add(_currentKeyOption);
+        command.Add(_previousKeyOption);
+        return command;
+    }
+
+    /// <summary>Reads a command's keys.</summary>
+    /// <inheritdoc cref="Read(FlagValues)"/>
+    public BackupKeyRing Read(ParseResult parsed) => new(
+        ResolveKey(parsed, _currentKeyOption, nameof(KeyValueStoreOptions.BackupEncryptionKey)),
+        ResolveKey(parsed, _previousKeyOption, nameof(KeyValueStoreOptions.PreviousBackupEncryptionKey)));
+
+    private static string? ReadKeyFile(string setting, string? path)
+    {
+        if (SecretFileValidator.FindError(setting, path) is { } error)
+            throw new SettingsException(error);
+        try
+        {
+            return path is null ? null : ValidateKey($"The key in {setting}", File.ReadAllText(path));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new SettingsException($"{setting} cannot be read: {e.Message}");
+        }
+    }
+
+    private static string? ValidateKey(string setting, string? key) =>
+        BackupKeyRing.Validate(setting, key) is { } error ? throw new SettingsException(error) : key;
+
+    // Tries the option, this tool's environment variables, and then those of a server and an application, so that it works in their containers.
+    private string? ResolveKey(ParseResult parsed, Option<string?> option, string setting)
+    {
+        string variableSuffix = option.Name[2..].Replace('-', '_').ToUpperInvariant();
+        string? FromFile(string variable) => ReadKeyFile(variable, ReadVariable(variable));
+        string? FromText(string variable) => ValidateKey(variable, ReadVariable(variable));
+        return ReadKeyFile(option.Name, parsed.GetValue(option))
+            ?? FromText($"RAFTKV_{variableSuffix[..^"_FILE".Length]}") ?? FromFile($"RAFTKV_{variableSuffix}")
+            ?? FromFile($"ETCD_{variableSuffix}") ?? FromText($"RaftKv__{setting}");
+    }
+
+    private string? ReadVariable(string name) => variables[name] is string { Length: > 0 } value ? value : null;
+}

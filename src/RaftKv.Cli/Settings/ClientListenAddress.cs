@@ -1,0 +1,66 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>An address at which clients are served.</summary>
+/// <param name="Address">A port, or the file of a unix socket.</param>
+/// <param name="IsSecure">Whether it uses TLS.</param>
+/// <param name="TrafficKind">The kind of traffic that it serves: one of the constants of this record.</param>
+internal sealed record ClientListenAddress(EndPoint Address, bool IsSecure, string TrafficKind)
+{
+    // These are the names in etcd's log.
+    public const string GrpcAndHttp = "grpc+http";
+    public const string Grpc = "grpc";
+    public const string Http = "http";
+    public const string Metrics = "metrics";
+
+    public static ClientListenAddress[] Read(FlagValues values)
+    {
+        string[] http = values.GetUrls("listen-client-http-urls");
+        if (values.GetUrls("listen-client-urls").Length == 0)
+            throw new SettingsException("--listen-client-urls is empty; give an address, or remove the flag");
+        ClientListenAddress[] all =
+        [
+            .. values.GetUrls("listen-client-urls").Select(url => FromUrl(url, http.Length == 0 ? GrpcAndHttp : Grpc)),
+            .. http.Select(url => FromUrl(url, Http)),
+            .. values.GetUrls("listen-metrics-urls").Select(url => FromUrl(url, Metrics)),
+        ];
+        // Remove duplicates: localhost is the same socket as 127.0.0.1, and 0.0.0.0 the same as [::].
+        return [.. all.DistinctBy(listener => listener with { Address = ToDualStack(listener.Address) })];
+    }
+
+    /// <summary>Maps 0.0.0.0 to the dual-stack address [::]. Other addresses are returned unchanged.</summary>
+    public static EndPoint ToDualStack(EndPoint address) =>
+        address is IPEndPoint any && any.Address.Equals(IPAddress.Any) ? new IPEndPoint(IPAddress.IPv6Any, any.Port) : address;
+
+    /// <summary>Removes the file of a unix socket that a killed server left behind.</summary>
+    public void RemoveStaleSocket()
+    {
+        if (Address is not UnixDomainSocketEndPoint || new FileInfo(Address.ToString()!) is not { Exists: true, Length: 0 } file)
+            return;
+        using Socket probe = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        try
+        {
+            probe.Connect(Address);
+        }
+        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionRefused)
+        {
+            file.Delete();
+        }
+    }
+
+    private static ClientListenAddress FromUrl(string url, string traffic)
+    {
+        if (url.Split("://", 2) is not [("unix" or "unixs") and var scheme, var path])
+            return new ClientListenAddress(EtcdUrlParser.ToListenAddress(url), EtcdUrlParser.IsSecure(url), traffic);
+        try
+        {
+            return new ClientListenAddress(new UnixDomainSocketEndPoint(path), scheme == "unixs", traffic);
+        }
+        catch (ArgumentOutOfRangeException)
+        {
+            throw new SettingsException($"the path of a unix socket must have 1 to about 100 bytes; use a different path than {url}");
+        }
+    }
+}

@@ -1,0 +1,75 @@
+using System.Collections;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>
+/// Detects misspelled security, backup and restore settings. Ignoring one would leave the server more open than intended, save no backups, or restore
+/// the wrong state.
+/// </summary>
+internal static class MisspelledSettingDetector
+{
+    public const string ClientSection = "client-transport-security";
+    public const string PeerSection = "peer-transport-security";
+
+    // Shorter names, such as cors, are one letter away from unrelated words.
+    private const int NameLengthMin = 7;
+
+    /// <exception cref="SettingsException">An ignored key or variable closely resembles such a setting, and that setting is not set.</exception>
+    public static void ThrowIfMisspelled(FlagValues values)
+    {
+        IEnumerable<string> flags = FlagTable.SecurityFlags().Select(flag => flag.Name).Concat(FlagTable.All.Keys.Where(IsBackupFlag));
+        string[] names = [.. flags.Where(name => !values.IsSet(name)), ClientSection, PeerSection];
+        foreach ((string skipped, string reason) in values.Ignored)
+        {
+            string normalized = NormalizeSettingName(skipped);
+            if (Array.Find(names, name => IsSimilar(normalized, Normalize(name))) is { } intended)
+            {
+                throw new SettingsException($"{skipped} would be ignored ({reason}), but looks like a "
+                    + $"{(IsBackupFlag(intended) ? "backup" : "security")} setting; "
+                    + $"write {(IsVariable(skipped) ? FlagDefinition.ToVariableName(intended) : intended)}, or remove it");
+            }
+        }
+    }
+
+    /// <summary>Refuses a backup encryption key in a form that the server does not read, because the backups would be plain.</summary>
+    /// <exception cref="SettingsException">Such a key is given, and its flag is not set.</exception>
+    public static void ThrowIfBackupKeyIgnored(FlagValues values, IDictionary environment)
+    {
+        IEnumerable<string> variables = environment.Keys.OfType<string>()
+            .Where(name => IsVariable(name) && !string.IsNullOrWhiteSpace(environment[name] as string)).Order();
+        string[] skipped = [.. variables, .. values.Ignored.Select(static setting => setting.Name)];
+        foreach (string flag in ((string[])[BackupKeyFileOptions.CurrentKeyFlag, BackupKeyFileOptions.PreviousKeyFlag]).Where(
+            flag => values.GetTextOrNull(flag) is null))
+        {
+            string expected = Normalize(flag);
+            if (Array.Find(
+                skipped, name => NormalizeSettingName(name) is var actual && (IsSimilar(actual, expected) || IsSimilar($"{actual}FILE", expected)))
+                is { } found)
+            {
+                throw new SettingsException($"{found} would be ignored, because the server reads backup encryption keys only from files that its "
+                    + "settings name; put the key in a file and give its path as "
+                    + (values.ConfigFilePath is { } path ? $"{flag} in {path}" : $"--{flag} or {FlagDefinition.ToVariableName(flag)}"));
+            }
+        }
+    }
+
+    private static bool IsVariable(string name) =>
+        name.StartsWith("ETCD_", StringComparison.Ordinal) || name.StartsWith("RAFTKV_", StringComparison.OrdinalIgnoreCase);
+
+    private static string NormalizeSettingName(string name) => Normalize(IsVariable(name) ? name.Split('_', 2)[1] : name);
+
+    private static bool IsBackupFlag(string name) => name.Split('-')[0] is "backup" or "restore";
+
+    private static string Normalize(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
+
+    // Whether the names differ by at most one added, missing or wrong letter, or by two swapped letters.
+    private static bool IsSimilar(string actual, string name)
+    {
+        int start = actual.AsSpan().CommonPrefixLength(name);
+        (string left, string right) = (actual[start..], name[start..]);
+        while (left.Length > 0 && right.Length > 0 && left[^1] == right[^1])
+            (left, right) = (left[..^1], right[..^1]);
+        return name.Length >= NameLengthMin
+            && ((left.Length <= 1 && right.Length <= 1) || (left is [var first, var second] && right == $"{second}{first}"));
+    }
+}

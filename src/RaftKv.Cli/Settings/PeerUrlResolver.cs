@@ -1,0 +1,74 @@
+using System.Net;
+using RaftKv.Etcd;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>The peer URLs of all members. The store itself knows only one address per member, and no scheme. Thread-safe.</summary>
+internal sealed class PeerUrlResolver
+{
+    private readonly (IPEndPoint Address, bool IsSecure)[] _listeners;
+
+    // The fallback for members that the store has not recorded.
+    private volatile IReadOnlyList<string>[] _fallbackUrls = [];
+    private volatile IReadOnlyList<string>[] _recordedUrls = [];
+    private volatile KeyValueStore? _store;
+
+    /// <exception cref="SettingsException"><c>--listen-peer-urls</c> is empty.</exception>
+    public PeerUrlResolver(FlagValues values)
+    {
+        _listeners = [.. values.GetUrls("listen-peer-urls").Select(url => (EtcdUrlParser.ToListenAddress(url), EtcdUrlParser.IsSecure(url)))];
+        IPEndPoint[] all = [.. _listeners.Select(listener => listener.Address).Distinct()];
+        ListenAddresses =
+        [
+            .. all.Where(endPoint => !all.Any(other => Covers(other, endPoint) && !Covers(endPoint, other)))
+                .OrderBy(endPoint => IPAddress.IsLoopback(endPoint.Address)),
+        ];
+        if (ListenAddresses.Count == 0)
+            throw new SettingsException("--listen-peer-urls is empty; give an address, or remove the flag");
+    }
+
+    /// <summary>The addresses that this member listens on, with loopback addresses last.</summary>
+    public IReadOnlyList<IPEndPoint> ListenAddresses { get; }
+
+    /// <summary>Adds the URLs to use for members that the store has not recorded.</summary>
+    public void AddFallbacks(IEnumerable<EtcdMember> members) => _fallbackUrls = [.. _fallbackUrls, .. members.Select(member => member.PeerUrls)];
+
+    /// <summary>Starts using the URLs recorded in a store, which <c>member update</c> can change.</summary>
+    public void Attach(KeyValueStore store) => _store = store;
+
+    /// <summary>Returns all addresses of the member that has the given address.</summary>
+    public IEnumerable<EndPoint> AlternativesTo(EndPoint address) => UrlsOf(address).Select(PeerUrl.Address).OfType<EndPoint>();
+
+    /// <summary>
+    /// Whether to dial an address with TLS, based on its URL's scheme. An unknown address uses TLS if all of this member's listeners do.
+    /// </summary>
+    public bool RequiresTlsTo(EndPoint address) => UrlsOf(address).Where(url => address.Equals(PeerUrl.Address(url))).ToArray() is [_, ..] urls
+        ? urls.Any(EtcdUrlParser.IsSecure)
+        : _listeners.All(listener => listener.IsSecure);
+
+    /// <summary>Whether a listening socket of this member requires TLS, because all URLs that it serves use https.</summary>
+    public bool RequiresTlsAt(EndPoint socket) => _listeners.Any(listener => listener.IsSecure)
+        && !_listeners.Any(listener => !listener.IsSecure && socket is IPEndPoint endPoint && Covers(listener.Address, endPoint));
+
+    // A wildcard address covers both IPv4 and IPv6.
+    private static bool Covers(IPEndPoint bound, IPEndPoint endPoint) => bound.Port == endPoint.Port
+        && (bound.Address.Equals(endPoint.Address) || bound.Address.Equals(IPAddress.Any) || bound.Address.Equals(IPAddress.IPv6Any));
+
+    private IReadOnlyList<string> UrlsOf(EndPoint address) =>
+        ReadRecordedUrls().Concat(_fallbackUrls).FirstOrDefault(urls => urls.Any(url => address.Equals(PeerUrl.Address(url)))) ?? [];
+
+    private IReadOnlyList<string>[] ReadRecordedUrls()
+    {
+        try
+        {
+            // This runs on a transport thread, and only reads local state.
+            if (_store is { } store)
+                _recordedUrls = [.. store.ListEtcdMembersAsync().GetAwaiter().GetResult().Select(member => member.PeerUrls)];
+        }
+        catch (Exception e) when (e is RaftKvException or ObjectDisposedException)
+        {
+            // The store is being repaired or has stopped. Keep the last known URLs, because a repair needs to reach the other members.
+        }
+        return _recordedUrls;
+    }
+}

@@ -1,0 +1,136 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using RaftKv.Node.Transport;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>etcd's certificate checks beyond the chain of trust: revocation, allowed names, and a match with the peer's address.</summary>
+internal sealed class EtcdCertificateValidator
+{
+    private readonly string? _revocationsFile;
+
+    /// <param name="revocationsFile">A revocation list in PEM or DER, read for each connection; null for none.</param>
+    /// <exception cref="IOException">The revocation list cannot be read.</exception>
+    public EtcdCertificateValidator(string? revocationsFile)
+    {
+        _revocationsFile = revocationsFile;
+        _ = ReadRevocations();
+    }
+
+    /// <summary>The allowed names. A caller's certificate must have one of them. An empty list allows any.</summary>
+    public string[] AllowedCommonNames { get; init; } = [];
+
+    /// <inheritdoc cref="AllowedCommonNames"/>
+    public string[] AllowedHosts { get; init; } = [];
+
+    /// <summary>Whether a server's certificate, if it lists hosts, must include the host that was dialed.</summary>
+    public bool VerifiesServerHost { get; init; }
+
+    /// <summary>Whether a caller's certificate, if it lists hosts, must include the host that the connection comes from.</summary>
+    public bool VerifiesClientHost { get; init; }
+
+    /// <inheritdoc cref="TlsPolicy.Refuses"/>
+    public string? GetRejectionReason(TlsPeer peer)
+    {
+        try
+        {
+            return CheckRevocation(peer) ?? (peer.WasDialed ? null : CheckAllowedNames(peer.Certificates[0])) ?? CheckAddress(peer);
+        }
+        catch (Exception e) when (e is IOException or CryptographicException or ArgumentException)
+        {
+            return $"its certificate cannot be checked: {e.Message}";
+        }
+    }
+
+    /// <inheritdoc cref="TlsPolicy.FindRevoked"/>
+    /// <exception cref="IOException">The revocation list cannot be read.</exception>
+    public string[] FindRevoked(IEnumerable<string> serials) =>
+        // RemoveEntry is .NET's only way to test for an entry.
+        ReadRevocations() is { } list ? [.. serials.Where(serial => list.RemoveEntry(Convert.FromHexString(serial)))] : [];
+
+    private CertificateRevocationListBuilder? ReadRevocations()
+    {
+        if (_revocationsFile is null)
+            return null;
+        try
+        {
+            byte[] list = File.ReadAllBytes(SecretFileValidator.RequireExists("The certificate revocation list", _revocationsFile));
+            return list.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var offset
+                ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(list.AsSpan(offset)), out _)
+                : CertificateRevocationListBuilder.Load(list, out _);
+        }
+        catch (Exception e) when (e is CryptographicException or UnauthorizedAccessException)
+        {
+            throw new IOException($"{_revocationsFile} cannot be read as a certificate revocation list: {e.Message}", e);
+        }
+    }
+
+    // The root is skipped, because a CA's list covers only the certificates that it issued.
+    private string? CheckRevocation(TlsPeer peer) =>
+        FindRevoked(
+            peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1)).Select(certificate => certificate.SerialNumber)) is [var serial, ..]
+            ? $"certificate serial {serial} revoked"
+            : null;
+
+    private string? CheckAllowedNames(X509Certificate2 certificate)
+    {
+        const string CommonNameOid = "2.5.4.3";
+        string? name = certificate.SubjectName.EnumerateRelativeDistinguishedNames()
+            .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonNameOid)?.GetSingleElementValue();
+        if (AllowedCommonNames.Length > 0 && !AllowedCommonNames.Contains(name))
+            return $"its certificate has the common name '{name}', not {string.Join(" or ", AllowedCommonNames)}";
+        return AllowedHosts.Length > 0 && !AllowedHosts.Any(host => MatchesHost(certificate, host))
+            ? $"its certificate is not for {string.Join(" or ", AllowedHosts)}"
+            : null;
+    }
+
+    private string? CheckAddress(TlsPeer peer)
+    {
+        X509Certificate2 certificate = peer.Certificates[0];
+        if (!(peer.WasDialed ? VerifiesServerHost : VerifiesClientHost)
+            || certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is not { } names)
+        {
+            return null;
+        }
+        string[] hosts = [.. names.EnumerateDnsNames()];
+        string[] all = [.. hosts, .. names.EnumerateIPAddresses().Select(address => address.ToString())];
+        bool matches = all.Length == 0 || peer.Address switch
+        {
+            DnsEndPoint dnsEndPoint => MatchesHost(certificate, dnsEndPoint.Host),
+            IPEndPoint { Address: var address } => MatchesAddress(certificate, hosts, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address),
+            _ => false,
+        };
+        string peerHost = (peer.Address as DnsEndPoint)?.Host ?? $"{(peer.Address as IPEndPoint)?.Address}";
+        return matches ? null : $"its certificate is for {string.Join(", ", all)}, not for {peerHost}";
+    }
+
+    // The reverse lookup comes last. It is the only way to match a wildcard name.
+    private static bool MatchesAddress(X509Certificate2 certificate, string[] hosts, IPAddress address) =>
+        MatchesHost(certificate, address.ToString())
+        || hosts.Any(host => !host.StartsWith('*') && TryDnsCheck(() => Dns.GetHostAddresses(host).Contains(address)))
+        || (hosts.Length > 0 && ReverseDns.GetNames(address).Any(name => hosts.Any(host => MatchesHostPattern(host, name))));
+
+    // As in etcd, a wildcard covers any number of labels here: *.etcd.svc covers etcd-0.peers.etcd.svc.
+    private static bool MatchesHostPattern(string host, string name) => host.StartsWith("*.", StringComparison.Ordinal)
+        ? name.EndsWith(host[1..], StringComparison.OrdinalIgnoreCase)
+        : name.Equals(host, StringComparison.OrdinalIgnoreCase);
+
+    private static bool MatchesHost(X509Certificate2 certificate, string host) =>
+        certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
+
+    private static bool TryDnsCheck(Func<bool> check)
+    {
+        try
+        {
+            return check();
+        }
+        catch (SocketException)
+        {
+            // Certificates often contain names that resolve only in some networks.
+            return false;
+        }
+    }
+}

@@ -1,0 +1,139 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Net;
+using System.Text.Json.Nodes;
+using RaftKv.Backups;
+using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
+using RaftKv.Cli.Tools;
+using RaftKv.Etcd;
+using RaftKv.EtcdFiles.Members;
+using RaftKv.Node;
+using RaftKv.Raft;
+using Command = System.CommandLine.Command;
+
+namespace RaftKv.Cli.Snapshots;
+
+/// <summary>The parts of <c>raftkv snapshot</c> that handle a cluster's backup folder.</summary>
+internal sealed class BackupFolderCommands
+{
+    private readonly Option<long?> _revision = new("--revision") { Description = "folders: the revision to restore; default the latest" };
+    private readonly Option<string?> _time = new("--time")
+    {
+        Description = "folders: restore the last state that was saved by this time, such as 2026-03-01T12:00:00Z",
+    };
+    private readonly Option<string?> _history = new("--history")
+    {
+        Description = "folders: which cluster to restore, if the folder has backups of several",
+    };
+
+    /// <summary>Verifies every file, and reports the revisions that can be restored.</summary>
+    /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
+    public static void Verify(BackupSource source, string format, ToolOutput output, CancellationToken cancellationToken)
+    {
+        string folder = source.Location;
+        BackupReport report = BackupReport.Examine(
+            BackupSource.CreateReader(BackupReader.ResolveTarget(folder, null), output, cancellationToken).WithKeys(source.Keys),
+            (done, total) => output.ShowProgress("checking", done, total));
+        JsonObject summary = new()
+        {
+            ["restorable"] = new JsonArray([.. report.Ranges.Select(range => new JsonObject
+            {
+                ["history"] = range.History,
+                ["firstRevision"] = range.FirstRevision,
+                ["firstTime"] = FormatTime(range.FirstTime),
+                ["lastRevision"] = range.LastRevision,
+                ["lastTime"] = FormatTime(range.LastTime),
+            })]),
+            ["defects"] = new JsonArray([.. report.Defects.Select(defect => JsonValue.Create(defect))]),
+        };
+        output.Report(format, summary, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
+            + $"{range.LastRevision}, saved from {FormatTime(range.FirstTime)} to {FormatTime(range.LastTime)}").Concat(report.Defects));
+        if (report.Ranges.Count == 0)
+            throw new IOException($"{UrlRedactor.Redact(folder)} is a directory, and holds no backup that can be restored.");
+        if (report.Defects.Count > 0)
+        {
+            throw new IOException(
+                $"{UrlRedactor.Redact(folder)} has files that are damaged or missing, or need another encryption key. The listed revisions can be "
+                + "restored without those files.");
+        }
+    }
+
+    public static string? Describe(RestorePoint? point) =>
+        point is null ? null : $"The content is that of revision {point.Revision}, saved at {FormatTime(point.Time)}. {point.Warning}".TrimEnd();
+
+    /// <summary>
+    /// Refuses to restore only one of several members. The folder may change before the next member is restored, so the members' states could differ.
+    /// </summary>
+    public static void RejectSingleMemberRestore(Option memberOption, bool isOneOfSeveral)
+    {
+        if (isOneOfSeveral)
+        {
+            throw new SettingsException("a backup folder must be restored for all members at once, or their data could differ; remove "
+                + $"{memberOption.Name} and copy each directory to its machine, or start the members with empty directories and the restore setting");
+        }
+    }
+
+    /// <summary>Creates a server's data directory with a restored store.</summary>
+    /// <param name="directory">The data directory.</param>
+    /// <param name="self">The member that owns the directory.</param>
+    /// <param name="members">All initial members.</param>
+    /// <param name="restore">Creates the store, and returns its revision.</param>
+    public static long CreateServerDirectory(
+        string directory, EtcdMemberInfo self, EtcdMemberInfo[] members, Func<KeyValueStoreOptions, long> restore)
+    {
+        MemberIdentity identity = new(
+            MemberIdentityResolver.InitialClusterName,
+            EtcdIds.Node(self.Id).Value,
+            false,
+            members.ToDictionary(
+                member => EtcdIds.Node(member.Id).Value, member => MemberEndPoint.Format(EtcdUrlParser.ToDialAddress(member.PeerUrls[0]))))
+        {
+            FounderUrls = members.ToDictionary(member => member.Id, member => member.PeerUrls.ToArray()),
+        };
+        string store = DataDirectoryLayout.StandardStorePath(directory);
+        long revision = restore(new KeyValueStoreOptions
+        {
+            DataDirectory = store,
+            ClusterId = identity.StoreName,
+            NodeId = new NodeId(identity.NodeId),
+            Members = identity.Addresses(),
+            // Nothing listens during a restore, but options with members require a listen address.
+            Listen = new IPEndPoint(IPAddress.Loopback, 0),
+        });
+        MemberIdentityFile.WriteInto(store, identity);
+        return revision;
+    }
+
+    public void AddTo(Command command)
+    {
+        command.Add(_revision);
+        command.Add(_time);
+        command.Add(_history);
+    }
+
+    /// <summary>Finds the restore point that the options select. Returns null if the source is a file.</summary>
+    public RestorePoint? FindRestorePoint(ParseResult parsed, BackupSource source, ToolOutput output, CancellationToken cancellationToken)
+    {
+        if (!source.IsFolder)
+        {
+            return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } setOption
+                ? throw new SettingsException($"{setOption.Name} applies only to a backup folder, and {source.Location} is not a backup folder")
+                : null;
+        }
+        if (parsed.GetValue(_revision) <= 0)
+            throw new SettingsException("--revision must be 1 or more");
+        if (parsed.GetValue(_revision) is not null && parsed.GetValue(_time) is not null)
+            throw new SettingsException("give either --revision or --time");
+        RestoreOptions options = new()
+        {
+            Folder = source.Location,
+            Revision = parsed.GetValue(_revision) ?? 0,
+            Time = FlagValues.ParseTime(_time.Name, parsed.GetValue(_time)),
+            History = parsed.GetValue(_history),
+        };
+        return RestorePoint.Find(options, TimeProvider.System, BackupSource.CreateReporter(output), source.Keys, cancellationToken);
+    }
+
+    private static string FormatTime(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+}

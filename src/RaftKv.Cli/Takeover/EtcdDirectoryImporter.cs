@@ -1,0 +1,223 @@
+using System.Globalization;
+using RaftKv.Cli.Directories;
+using RaftKv.Cli.Logs;
+using RaftKv.Cli.Settings;
+using RaftKv.Etcd.Takeover;
+using RaftKv.EtcdFiles;
+using RaftKv.EtcdFiles.Members;
+using RaftKv.Node.Transport;
+using RaftKv.Storage;
+
+namespace RaftKv.Cli.Takeover;
+
+/// <summary>
+/// Decides at startup whether to serve the existing store, or to take over newer etcd files. A new store is staged and installed with one rename, and
+/// a superseded store is moved aside with another. So after a crash at any step, the next start simply begins again. The etcd files are never
+/// modified.
+/// </summary>
+internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificateSource? certificates, JsonLogger log)
+{
+    private readonly string _dataDirectory = settings.DataDirectory;
+    private readonly string _etcdMemberPath = DataDirectoryLayout.MemberPath(settings.DataDirectory);
+    private readonly string _stagingPath = DataDirectoryLayout.StandardStorePath(settings.DataDirectory) + ".new";
+
+    private string StorePath => DataDirectoryLayout.StorePath(_dataDirectory);
+
+    /// <summary>Takes over the files from an etcd or a restore, unless the store is newer.</summary>
+    /// <exception cref="IOException">The files cannot be taken over, and were not changed. The message gives the reason.</exception>
+    public async Task RunAsync()
+    {
+        try
+        {
+            RequireServerDirectory();
+            LayoutMigration.Prepare(_dataDirectory);
+            if (!DataDirectoryLayout.IsStore(StorePath) ? EtcdDirectory.Exists(_dataDirectory) : !IsStoreNewerThanEtcd())
+                await TakeOverAsync().ConfigureAwait(false);
+            MigrateLayout();
+        }
+        catch (StorageException e)
+        {
+            throw new IOException(e.Message, e);
+        }
+    }
+
+    // Catches a wrong --data-dir. Otherwise an empty member would be bootstrapped next to the intended data.
+    private void RequireServerDirectory()
+    {
+        if (DataDirectoryLayout.ContainsMember(_dataDirectory))
+            return;
+        if (DataDirectoryLayout.IsStore(_dataDirectory))
+        {
+            throw new IOException(
+                $"{_dataDirectory} is an application's data directory, not a server's; "
+                + "specify the server's data directory, or create one from a backup with raftkv snapshot restore.");
+        }
+        if (Path.Combine(_dataDirectory, settings.Name) is var memberDirectory && DataDirectoryLayout.ContainsMember(memberDirectory))
+            throw new IOException($"{_dataDirectory} holds no member, but {memberDirectory} does; use that as --data-dir.");
+    }
+
+    private bool IsStoreNewerThanEtcd()
+    {
+        if (!File.Exists(DataDirectoryLayout.EtcdDatabasePath(_dataDirectory)))
+        {
+            EtcdOrigin.Delete(StorePath);
+            return true;
+        }
+        if (MemberIdentityFile.Read(_dataDirectory) is null)
+        {
+            throw new IOException(
+                $"{StorePath} holds a member's data, but {MemberIdentityFile.Name} is missing; restore that file, or remove that store folder to "
+                + $"import etcd's data in {_etcdMemberPath} again.");
+        }
+        if (EtcdFileChangeDetector.MatchOrigin(_dataDirectory, settings.LogDirectory) is not { } origin)
+            return false;
+        if (origin != EtcdOrigin.Read(StorePath))
+            origin.Write(StorePath);
+        return true;
+    }
+
+    private async Task TakeOverAsync()
+    {
+        using EtcdDirectory source = EtcdDirectory.Open(_dataDirectory, settings.LogDirectory);
+        LayoutMigration.RequireStopped(StorePath);
+        await RequireNoRunningEtcdPeerAsync(source).ConfigureAwait(false);
+        log.Info("taking over the data of an etcd", ("data-dir", _dataDirectory), ("member-id", $"{source.Log.NodeId:x}"),
+            ("cluster-id", $"{source.Log.ClusterId:x}"), ("last-entry", (long)source.Log.LastIndex));
+        try
+        {
+            (EtcdOrigin currentOrigin, EtcdSummary summary) = BuildStagedStore(source);
+            if (DataDirectoryLayout.IsStore(StorePath) && EtcdOrigin.Read(StorePath) is var recordedOrigin
+                && !await ShouldReplaceStoreAsync(currentOrigin, recordedOrigin).ConfigureAwait(false))
+            {
+                log.Warn("etcd has run on this directory and changed nothing; the store is served as it was", ("etcd-files", _etcdMemberPath));
+                (currentOrigin with { State = recordedOrigin?.State }).Write(StorePath);
+                return;
+            }
+            TakeoverStoreBuilder.RequireBelowQuota(summary, settings.QuotaBytes, settings.ActivatesFormats);
+            MigrateLayout();
+            if (Directory.Exists(StorePath))
+                ArchiveStore();
+            MakeLogFolder();
+            OwnerOnlyFiles.Move(_stagingPath, DataDirectoryLayout.StandardStorePath(_dataDirectory));
+            log.Info("took over the data of an etcd; its files stay until raftkv discard-etcd removes them", ("etcd-files", _etcdMemberPath));
+        }
+        finally
+        {
+            RemoveStaged();
+        }
+    }
+
+    private (EtcdOrigin Files, EtcdSummary Summary) BuildStagedStore(EtcdDirectory source)
+    {
+        try
+        {
+            RemoveStaged();
+            EtcdSummary summary = TakeoverStoreBuilder.Build(
+                source, _stagingPath, settings.Peers.ListenAddresses[0], settings.LeaseTimeMin, settings.ActivatesFormats,
+                count => log.Info("taking over versions of keys", ("count", count)));
+            EtcdOrigin origin = EtcdOrigin.Capture(_dataDirectory, EtcdOrigin.GetBackupFingerprint(source), StoreStateSummary.Of(summary));
+            origin.Write(_stagingPath);
+            return (origin, summary);
+        }
+        catch (Exception e) when (e is RaftKvException or UnauthorizedAccessException || (e is IOException and not EtcdFileException))
+        {
+            throw new IOException(
+                $"etcd's data cannot be converted in {_dataDirectory} ({e.Message.TrimEnd('.')}); make sure that the directory is writable and has "
+                + "as much free space as the database takes, and start again. The files of etcd were not changed.", e);
+        }
+    }
+
+    // A newly restored backup always replaces the store. Files that etcd has run on replace it only if no write is lost.
+    private async Task<bool> ShouldReplaceStoreAsync(EtcdOrigin currentOrigin, EtcdOrigin? recordedOrigin)
+    {
+        if (currentOrigin.Backup is not null)
+            return currentOrigin.Backup != recordedOrigin?.Backup;
+        await using OfflineStoreCopy storeCopy =
+            await OfflineStoreCopy.OpenAsync(StorePath, settings.LogDirectory, Path.Combine(_stagingPath + ".copies", "ours")).ConfigureAwait(false);
+        if (storeCopy.State == recordedOrigin?.State)
+            return true;
+        if (currentOrigin.State == recordedOrigin?.State || currentOrigin.State!.IsEmpty())
+            return false;
+        await using OfflineStoreCopy etcdCopy =
+            await OfflineStoreCopy.OpenAsync(_stagingPath, null, Path.Combine(_stagingPath + ".copies", "theirs")).ConfigureAwait(false);
+        if (await etcdCopy.IsContinuationOfAsync(storeCopy).ConfigureAwait(false))
+            return true;
+        string logHint = WalDirectoryLocator.GetPath(_dataDirectory, settings.LogDirectory) is { } folder && Directory.Exists(folder)
+            ? $" and its log {folder} out of {settings.LogDirectory}"
+            : "";
+        string flag = settings.LogDirectory is null ? "" : $" --wal-dir={settings.LogDirectory}";
+        return await storeCopy.IsContinuationOfAsync(etcdCopy).ConfigureAwait(false) ? false : throw new IOException(
+            $"both etcd and raftkv have written in {_dataDirectory}, and their changes cannot be merged: etcd is at revision "
+                + $"{etcdCopy.State.Revision}, raftkv at {storeCopy.State.Revision}. Make the same choice on all members. To keep etcd's data, move "
+                + $"{StorePath} out of {_dataDirectory}{logHint}; to keep raftkv's data, run raftkv discard-etcd --force "
+                + $"--data-dir={_dataDirectory}{flag}. Nothing was changed.");
+    }
+
+    // The old store becomes a data directory of its own, so that a server can still be started on it.
+    private void ArchiveStore()
+    {
+        string time = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z'", CultureInfo.InvariantCulture);
+        string archivePath = Path.Combine(_dataDirectory, RollbackCopyFinder.SupersededFolderName, time);
+        OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberPath(archivePath));
+        OwnerOnlyFiles.Move(StorePath, DataDirectoryLayout.StandardStorePath(archivePath));
+        log.Warn("the files of etcd are newer than the store, which is set aside; remove it when it is not needed", ("set-aside", archivePath));
+        if (WalDirectoryLocator.GetPath(_dataDirectory, settings.LogDirectory) is { } folder && Directory.Exists(folder))
+            log.Warn("its log is set aside too", ("wal-dir", WalDirectoryLocator.ArchiveLog(folder, time)));
+    }
+
+    // The new store is built with its log inside. When it starts, it moves the log into this folder.
+    private void MakeLogFolder()
+    {
+        if (WalDirectoryLocator.GetPath(_dataDirectory, settings.LogDirectory) is not { } folder)
+            return;
+        try
+        {
+            OwnerOnlyFiles.CreateDirectory(folder);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            log.Warn("cannot make a folder for the log in --wal-dir", ("folder", folder), ("error", e.Message));
+        }
+    }
+
+    private void MigrateLayout()
+    {
+        if (LayoutMigration.Run(_dataDirectory) is { } moveError)
+        {
+            log.Warn("the store cannot be moved into the folder member; to wipe or copy this member, use the whole data directory",
+                ("store", StorePath), ("error", moveError));
+        }
+    }
+
+    // A failure is only a warning. If the leftovers block a later build, that build reports the error.
+    private void RemoveStaged()
+    {
+        try
+        {
+            OfflineStoreCopy.DeleteFolder(_stagingPath);
+            OfflineStoreCopy.DeleteFolder(_stagingPath + ".copies");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            log.Warn("cannot remove the files of an interrupted import of etcd's data", ("folder", _stagingPath), ("error", e.Message));
+        }
+    }
+
+    private async Task RequireNoRunningEtcdPeerAsync(EtcdDirectory source)
+    {
+        if (settings.ForcesNewCluster)
+            return;
+        EtcdPeerDetector detector = new(certificates);
+        EtcdMemberInfo[] others = [.. source.Members.Members.Where(member => member.Id != source.Log.NodeId)];
+        string?[] versions = await Task.WhenAll(others.Select(other => detector.FindVersionAsync(other.PeerUrls[0]))).ConfigureAwait(false);
+        for (int index = 0; index < others.Length; index++)
+        {
+            if (versions[index] is { } version)
+            {
+                throw new IOException(
+                    $"member {others[index].Name} at {others[index].PeerUrls[0]} still runs as etcd {version}, "
+                    + "and etcd and raftkv members cannot form one cluster; stop all members, then start all of them as raftkv.");
+            }
+        }
+    }
+}

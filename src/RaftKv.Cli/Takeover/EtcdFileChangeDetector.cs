@@ -1,0 +1,89 @@
+using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
+using RaftKv.Etcd;
+using RaftKv.EtcdFiles;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Cli.Takeover;
+
+/// <summary>Determines whether the etcd files next to a store have changed since their takeover. It modifies nothing.</summary>
+internal static class EtcdFileChangeDetector
+{
+    // The maximum spread of modification times that copying a directory causes, unless the directory is very large.
+    private static readonly TimeSpan TimestampTolerance = TimeSpan.FromMinutes(1);
+
+    /// <summary>Whether etcd files exist that may be newer than the store.</summary>
+    public static bool MayBeNewerThanStore(string dataDirectory, string? logDirectory) =>
+        File.Exists(DataDirectoryLayout.EtcdDatabasePath(dataDirectory)) && MatchOrigin(dataDirectory, logDirectory) is null;
+
+    /// <summary>Returns the origin to record if the store was built from these files, otherwise null.</summary>
+    /// <exception cref="IOException">It cannot be determined.</exception>
+    public static EtcdOrigin? MatchOrigin(string dataDirectory, string? logDirectory)
+    {
+        if (EtcdOrigin.Read(DataDirectoryLayout.StorePath(dataDirectory)) is { } recorded)
+            return recorded.RefreshIfUnchanged(dataDirectory);
+        return DataDirectoryLayout.FindLegacyStorePath(dataDirectory) is { } store
+            && DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory) is { } identity
+            ? InferOrigin(dataDirectory, logDirectory, store, identity)
+            : null;
+    }
+
+    // Handles a store in the old layout, which has no origin record. The store's content can prove that it was built from other etcd files.
+    // Modification times are only a hint.
+    private static EtcdOrigin? InferOrigin(string dataDirectory, string? logDirectory, string store, string identityFile)
+    {
+        bool isModified = IsModifiedAfterTakeover(DataDirectoryLayout.EtcdDatabasePath(dataDirectory), store, File.GetLastWriteTimeUtc(identityFile));
+        EtcdDirectory source;
+        try
+        {
+            source = EtcdDirectory.Open(dataDirectory, logDirectory);
+        }
+        catch (EtcdFileException) when (!isModified)
+        {
+            return EtcdOrigin.Capture(dataDirectory, null, null);        // Some files were removed, or --wal-dir is no longer given.
+        }
+        using (source)
+        {
+            MemberIdentity identity = MemberIdentityFile.Read(dataDirectory)!;
+            // A takeover starts the store's log after the last entry that etcd knew to be committed.
+            ulong? logStart = ReadLogStart(store);
+            if (identity.Joined || identity.NodeId != EtcdIds.Node(source.Log.NodeId).Value || logStart < source.Known
+                || logStart > source.Log.LastIndex)
+                return null;
+            string? backup = EtcdOrigin.GetBackupFingerprint(source);
+            if (!isModified || (backup is null && logStart == source.Log.LastIndex))
+                return EtcdOrigin.Capture(dataDirectory, backup, null);
+            return backup is null ? null : throw new IOException(
+                $"{DataDirectoryLayout.MemberPath(dataDirectory)} holds a restored backup that was written or copied after {store} was created. "
+                + $"To serve the backup, move {store} out of {dataDirectory}; to keep the current store, run raftkv discard-etcd --force.");
+        }
+    }
+
+    // Whether the database was modified after the takeover. Copying a directory resets the modification times, so they are trusted only if the store
+    // has files from both before and after the takeover. Otherwise the database must be newer by more than TimestampTolerance.
+    private static bool IsModifiedAfterTakeover(string database, string store, DateTime takeoverTime)
+    {
+        DateTime[] times = [.. Directory.GetFiles(store, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc)];
+        bool areTimesReliable = times.Any(time => time < takeoverTime) && times.Any(time => time > takeoverTime);
+        return File.GetLastWriteTimeUtc(database) - takeoverTime > (areTimesReliable ? TimeSpan.Zero : TimestampTolerance);
+    }
+
+    // Returns the index just before the first entry of the store's log, or null if the first segment is gone.
+    private static ulong? ReadLogStart(string store)
+    {
+        const string FirstSegment = "0000000000000000001.wal";
+        using IStorageDirectory? log = OsDirectory.OpenExisting(Path.Combine(store, "wal"));
+        try
+        {
+            WalRecordInfo? first = log?.Exists(FirstSegment) == true
+                ? WalInspector.Records(log, FirstSegment).FirstOrDefault(record => record.Type is "Entry" or "Release")
+                : null;
+            return first is null ? null : (ulong)(first.Type == "Entry" ? first.Index - 1 : first.Index);
+        }
+        catch (Storage.StorageCorruptException)
+        {
+            return null;        // The member repairs its log from the other members.
+        }
+    }
+}

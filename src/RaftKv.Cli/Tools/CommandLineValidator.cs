@@ -1,0 +1,67 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Text.RegularExpressions;
+using RaftKv.Backups;
+
+namespace RaftKv.Cli.Tools;
+
+/// <summary>Finds mistakes that the command-line parser accepts, for every command.</summary>
+internal static class CommandLineValidator
+{
+    private static readonly string[] PathOptionNames = ["--data-dir", "--wal-dir", "--output", "--file", "file"];
+
+    private static readonly string[] SecretOptionNames = ["--secret", "--secret-file", "--user", "--key"];
+
+    // Negative numbers, a lone dash, PEM blocks and YAML documents are values.
+    private static readonly Regex OptionNamePattern = new(@"^(--?[A-Za-z][\w.-]*)(=|:|\z)");
+
+    /// <summary>Detects unknown options, which the parser would accept as a key, a value or a file name.</summary>
+    /// <returns>The message, or null if all options are known.</returns>
+    public static string? FindUnknownOptionError(ParseResult parsed, string[] args)
+    {
+        Command command = parsed.CommandResult.Command;
+        Token? previous = null;
+        foreach (Token token in parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
+        {
+            // Skip the values of options, which may begin with a dash, as in the password -abc. The value in --name=value is skipped too, because it
+            // is not a separate element of args.
+            bool isValue = previous is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
+                && command.Options.Any(option => option.Name == previous.Value && option.Arity.MinimumNumberOfValues > 0);
+            if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value)
+                && OptionNamePattern.Match(token.Value) is { Success: true } name)
+            {
+                return $"{NameOf(parsed.CommandResult)} has no option {name.Groups[1].Value}; --help lists its options. "
+                    + "To pass an argument that begins with a dash, put -- before it.";
+            }
+            previous = token;
+        }
+        return null;
+    }
+
+    /// <summary>
+    /// Detects paths that would be misread: an unexpanded tilde, as in <c>--data-dir=~/data</c>, or a bucket URL outside the snapshot commands.
+    /// </summary>
+    /// <returns>The message, or null if all paths are valid.</returns>
+    public static string? FindPathError(ParseResult parsed)
+    {
+        Command command = parsed.CommandResult.Command;
+        bool isSnapshot = parsed.CommandResult.Parent is CommandResult { Command.Name: "snapshot" };
+        string? ValidatePath(string name, string path) =>
+            isSnapshot && name == "file" && BucketUrl.IsBucketUrl(path)
+                ? BucketUrl.Validate(name, path)
+                : LocalPathValidator.FindErrorUnlessExists(name, path);
+        return command.Options.Concat<Symbol>(command.Arguments).Where(symbol => PathOptionNames.Contains(symbol.Name))
+            .Select(symbol => parsed.GetResult(symbol) is { Tokens: [.., var path] } ? ValidatePath(symbol.Name, path.Value) : null)
+            .FirstOrDefault(error => error is not null);
+    }
+
+    /// <summary>If the command line has a secret, reports an extra argument without quoting it, because it may be part of the secret.</summary>
+    /// <returns>The message, or null if there is no such argument.</returns>
+    public static string? FindUnquotedSecretError(ParseResult parsed) =>
+        parsed.UnmatchedTokens.Count > 0 && parsed.Tokens.FirstOrDefault(token => SecretOptionNames.Contains(token.Value)) is { } option
+            ? $"{NameOf(parsed.CommandResult)} has too many arguments. If the value of {option.Value} contains spaces, put it in quotes."
+            : null;
+
+    private static string NameOf(CommandResult command) =>
+        command.Parent is CommandResult parent ? $"{NameOf(parent)} {command.Command.Name}" : "raftkv";
+}

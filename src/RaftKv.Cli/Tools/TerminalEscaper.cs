@@ -1,0 +1,36 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+
+namespace RaftKv.Cli.Tools;
+
+/// <summary>Escapes control characters and invalid UTF-8 as <c>\x1b</c>, so that text from a cluster cannot control the terminal.</summary>
+internal static class TerminalEscaper
+{
+    /// <param name="text">The text to escape.</param>
+    /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
+    public static string Escape(string text, bool keepsLines = false) =>
+        text.Any(char.IsControl) ? Escape(Encoding.UTF8.GetBytes(text), keepsLines) : text;
+
+    /// <param name="bytes">The bytes to escape.</param>
+    /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
+    public static string Escape(ReadOnlySpan<byte> bytes, bool keepsLines = false)
+    {
+        StringBuilder escaped = new();
+        while (!bytes.IsEmpty)
+        {
+            bool isText = Rune.DecodeFromUtf8(bytes, out Rune rune, out int length) == OperationStatus.Done;
+            if (isText && (!Rune.IsControl(rune) || (keepsLines && rune.Value is '\n' or '\t')))
+            {
+                escaped.Append(rune.ToString());
+            }
+            else
+            {
+                foreach (byte part in bytes[..length])
+                    escaped.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
+            }
+            bytes = bytes[length..];
+        }
+        return escaped.ToString();
+    }
+}

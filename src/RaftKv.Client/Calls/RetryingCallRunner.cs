@@ -1,0 +1,192 @@
+using Grpc.Core;
+using RaftKv.Client.Connections;
+using RaftKv.Client.Telemetry;
+
+namespace RaftKv.Client.Calls;
+
+/// <summary>
+/// Runs requests, with retries and failover until the deadline where that is safe. A failure reports whether the request may have been applied.
+/// </summary>
+/// <param name="connections">The endpoints.</param>
+/// <param name="authenticator">The client's credentials.</param>
+/// <param name="timeout">How long a request may take.</param>
+/// <param name="time">The client's clock.</param>
+/// <param name="metrics">The client's metrics.</param>
+/// <param name="stopping">Canceled when the client is closed, which closes all connections.</param>
+internal sealed class RetryingCallRunner(
+    EndpointBalancer connections, ClientAuthenticator authenticator, TimeSpan timeout, TimeProvider time, ClientMetrics metrics,
+    CancellationToken stopping)
+{
+    private const int TokenRenewalsMax = 3;
+
+    private readonly DeadlinePool _deadlines = new(time);
+
+    // No attempt starts after this much of the timeout. The deadline would interrupt such an attempt, and leave its outcome unknown.
+    private readonly TimeSpan _retryCutoff = timeout * 0.95;
+
+    /// <summary>Sends a request, and retries it as its kind allows.</summary>
+    /// <param name="kind">Determines whether the request may be retried.</param>
+    /// <param name="send">Makes one attempt.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="RpcException">
+    /// The requested revision is unavailable: <see cref="RpcErrorClassifier.IsCompacted"/> or <see cref="RpcErrorClassifier.IsFutureRevision"/>.
+    /// </exception>
+    public ValueTask<T> RunAsync<T>(CallKind kind, Func<CallAttempt, Task<T>> send, CancellationToken cancellationToken) =>
+        RunAsync(kind, send, endpoint: null, cancellationToken);
+
+    /// <inheritdoc cref="RunAsync{T}(CallKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
+    /// <param name="kind">Determines whether the request may be retried.</param>
+    /// <param name="send">Makes one attempt.</param>
+    /// <param name="endpoint">The only endpoint to use, or null for any.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public ValueTask<T> RunAsync<T>(
+        CallKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, CancellationToken cancellationToken) =>
+        RunAsync(kind, send, endpoint, time.GetTimestamp(), cancellationToken);
+
+    /// <inheritdoc cref="RunAsync{T}(CallKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
+    /// <param name="kind">Determines whether the request may be retried.</param>
+    /// <param name="send">Makes one attempt.</param>
+    /// <param name="endpoint">The only endpoint to use, or null for any.</param>
+    /// <param name="startedAt">The timestamp from which the timeout runs.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async ValueTask<T> RunAsync<T>(
+        CallKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, long startedAt, CancellationToken cancellationToken)
+    {
+        bool mayHaveHappened = false;
+        int tokenRenewals = 0;
+        for (int attempts = 1; ; attempts++)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            EndpointConnection connection = endpoint ?? connections.Next();
+            ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
+            using DeadlinePool.Deadline deadline = _deadlines.Begin(AttemptTimeout(kind, startedAt), cancellationToken);
+            RpcException error;
+            try
+            {
+                if (stopping.IsCancellationRequested)
+                    throw ClosedError(mayHaveHappened, null);
+                TimeSpan connectTimeout = endpoint is null ? connections.ProbeTimeout : timeout;
+                if (!connection.IsConnected && kind != CallKind.LeaseRenewal)
+                    await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
+                if (authenticator.IsLoginRequired)
+                    headers = await authenticator.GetHeadersAsync(connection, deadline.Token).ConfigureAwait(false);
+                CallOptions options = new(
+                    kind == CallKind.LocalRead ? headers.LeaderOptionalMetadata : headers.LeaderRequiredMetadata, cancellationToken: deadline.Token);
+                T response = await send(new CallAttempt(connection, options, mayHaveHappened)).ConfigureAwait(false);
+                connection.ResetBackoff();
+                metrics.RecordRequest(time, startedAt);
+                return response;
+            }
+            catch (RpcException e)
+            {
+                error = e;
+            }
+            catch (Exception e) when (e is IOException or HttpRequestException || (e is OperationCanceledException && authenticator.IsLoginRequired))
+            {
+                // A broken stream does not always come with a status.
+                error = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));
+            }
+            catch (ObjectDisposedException closed) when (stopping.IsCancellationRequested)
+            {
+                throw ClosedError(mayHaveHappened, closed);
+            }
+            cancellationToken.ThrowIfCancellationRequested();
+            if (RpcErrorClassifier.IsCompacted(error) || RpcErrorClassifier.IsFutureRevision(error))
+                throw error;
+            // Report an invalid request only if no earlier attempt may have been applied. Another member, with other limits, may have accepted one.
+            if (!mayHaveHappened && RpcErrorClassifier.AsInvalidRequest(error) is { } invalid)
+                throw invalid;
+            RetryDecision decision = RpcErrorClassifier.Classify(error);
+            if (kind < CallKind.RetryableWrite || error is UnsentException)
+                decision = decision with { Outcome = WriteOutcome.NotApplied };
+            mayHaveHappened = decision.LeavesOutcomeUnknown(mayHaveHappened);
+            if (stopping.IsCancellationRequested)
+                throw ClosedError(mayHaveHappened, error);
+            metrics.RecordFailure(connection.Address, decision.Error);
+            if (decision.Error is RaftKvError.Timeout or RaftKvError.Stopped or RaftKvError.NoLeader)
+                connection.StartBackoff(DescribeFailure(error));
+            if (decision.Retry == Retry.WithNewToken && authenticator.HasUser && tokenRenewals++ < TokenRenewalsMax
+                && await TryRenewTokenAsync(headers, connection, mayHaveHappened, deadline.Token).ConfigureAwait(false))
+                continue;
+            TimeSpan pause = connections.RetryDelay(attempts);
+            if (!MayRetry(kind, decision, attempts, mayHaveHappened) || time.GetElapsedTime(startedAt) + pause >= _retryCutoff)
+            {
+                RaftKvException failure = CreateException(connection, error, decision, mayHaveHappened);
+                metrics.RecordRequest(time, startedAt, failure.Outcome);
+                throw failure;
+            }
+            await PauseAsync(pause, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Whether it is too late to retry a request that began at the given timestamp.</summary>
+    public bool IsPastRetryCutoff(long startedAt) => time.GetElapsedTime(startedAt) >= _retryCutoff;
+
+    private async Task PauseAsync(TimeSpan pause, CancellationToken cancellationToken)
+    {
+        if (pause == TimeSpan.Zero)
+            return;
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
+        await Task.Delay(pause, time, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs.
+    private TimeSpan AttemptTimeout(CallKind kind, long startedAt)
+    {
+        TimeSpan remaining = timeout - time.GetElapsedTime(startedAt);
+        TimeSpan attemptTimeout = kind != CallKind.Write && connections.Count > 1 ? remaining / 2 : remaining;
+        return attemptTimeout > TimeSpan.FromMilliseconds(1) ? attemptTimeout : TimeSpan.FromMilliseconds(1);
+    }
+
+    private bool MayRetry(CallKind kind, RetryDecision decision, int attempts, bool mayHaveHappened) => (kind != CallKind.Write || !mayHaveHappened)
+        && (decision.Retry == Retry.Later || (decision.Retry == Retry.OnAnotherMember && attempts < connections.Count));
+
+    // If logging in fails permanently, the request fails with that error.
+    private async Task<bool> TryRenewTokenAsync(
+        ClientAuthenticator.AuthHeaders rejectedHeaders, EndpointConnection connection, bool mayHaveHappened, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await authenticator.RenewTokenAsync(rejectedHeaders, connection, cancellationToken).ConfigureAwait(false);
+            return true;
+        }
+        catch (RpcException error) when (RpcErrorClassifier.Classify(error).Retry != Retry.Never)
+        {
+            return true;
+        }
+        catch (RpcException error)
+        {
+            throw CreateException(connection, error, RpcErrorClassifier.Classify(error), mayHaveHappened);
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Creates the exception for the caller, which includes the endpoint and the reason.</summary>
+    public static RaftKvException CreateException(EndpointConnection connection, RpcException error, RetryDecision decision, bool mayHaveHappened)
+    {
+        WriteOutcome outcome = decision.OutcomeFor(mayHaveHappened);
+        string outcomeNote = outcome == WriteOutcome.Unknown ? " The write may have happened." : "";
+        string advice = error.StatusCode == StatusCode.Cancelled ? " If the cluster is overloaded, send fewer concurrent requests or raise "
+            + "RequestTimeout." : "";
+        string reason = DescribeFailure(error);
+        string fullStop = outcomeNote.Length > 0 && !reason.EndsWith('.') ? "." : "";
+        return new RaftKvException($"{connection.Address}: {reason}{fullStop}{outcomeNote}{advice}", outcome, inner: error)
+        {
+            Error = decision.Error,
+        };
+    }
+
+    /// <summary>Describes why an attempt failed, using the server's message if there is one.</summary>
+    public static string DescribeFailure(RpcException error) => error.StatusCode == StatusCode.Cancelled
+        ? "The server did not respond before the deadline."
+        : error.Status.DebugException is { } cause ? Innermost(cause).Message
+        : error.Status.Detail;
+
+    private static RaftKvException ClosedError(bool mayHaveHappened, Exception? inner) =>
+        new("The client was closed.", mayHaveHappened ? WriteOutcome.Unknown : WriteOutcome.NotApplied, inner: inner) { Error = RaftKvError.Stopped };
+
+    private static Exception Innermost(Exception cause) => cause.InnerException is { } inner ? Innermost(inner) : cause;
+}

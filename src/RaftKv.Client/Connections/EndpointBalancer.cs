@@ -1,0 +1,61 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Client.Connections;
+
+/// <summary>All endpoints, used round-robin. Endpoints in backoff are used only if all are in backoff.</summary>
+internal sealed class EndpointBalancer(
+    IReadOnlyList<Uri> addresses, RaftKvClientOptions options, ChannelFactory channelFactory, TimeProvider time, ILogger log) : IDisposable
+{
+    private readonly EndpointConnection[] _all =
+        [.. addresses.Select(address => new EndpointConnection(address, options, channelFactory, time, log))];
+
+    // A random start spreads clients that start together over the members.
+    private uint _roundRobin = (uint)Scheduler.Of(time).NextRandom();
+
+    public int Count => _all.Length;
+
+    public IReadOnlyList<EndpointConnection> All => _all;
+
+    /// <summary>How long to wait for an endpoint's probe. With several endpoints, it is only a fraction of the request timeout.</summary>
+    public TimeSpan ProbeTimeout { get; } = addresses.Count == 1
+        ? options.RequestTimeout
+        : TimeSpan.FromTicks(Math.Min(options.ConnectTimeout.Ticks, options.RequestTimeout.Ticks / (addresses.Count + 1)));
+
+    /// <summary>Chooses the next endpoint. It prefers connected endpoints, and connects the others in the background.</summary>
+    public EndpointConnection Next()
+    {
+        uint start = Interlocked.Increment(ref _roundRobin);
+        EndpointConnection? unconnected = null;
+        for (uint i = 0; i < _all.Length; i++)
+        {
+            EndpointConnection next = _all[(start + i) % _all.Length];
+            if (next.IsInBackoff)
+                continue;
+            if (next.IsConnected)
+                return next;
+            next.ProbeInBackground();
+            unconnected ??= next;
+        }
+        return unconnected ?? _all[start % _all.Length];
+    }
+
+    /// <summary>The client's clock.</summary>
+    public TimeProvider Time => time;
+
+    /// <summary>Returns the delay before a retry. It is zero until all endpoints have failed, and then grows exponentially, with jitter.</summary>
+    /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
+    public TimeSpan RetryDelay(int failures)
+    {
+        if (failures % Count != 0)
+            return TimeSpan.Zero;
+        double jitter = 0.5 + ((Scheduler.Of(time).NextRandom() & 1023) / 1024.0);
+        return Backoff.Delay(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1), failures / Count) * jitter;
+    }
+
+    public void Dispose()
+    {
+        foreach (EndpointConnection connection in _all)
+            connection.Dispose();
+    }
+}

@@ -1,0 +1,94 @@
+using System.Net;
+using System.Net.Http.Headers;
+using System.Net.Sockets;
+using Grpc.Core;
+using Grpc.Net.Client;
+
+namespace RaftKv.Client.Connections;
+
+/// <summary>The channel to a real server: gRPC over HTTP/2, with or without TLS.</summary>
+internal sealed class HttpGrpcChannel : IGrpcChannel
+{
+    private readonly GrpcChannel _channel;
+    private readonly HttpClient _http;
+    private readonly ClientTlsHandshaker? _tls;
+    private readonly Uri _probeAddress;
+    private readonly TimeSpan _keepAliveTimeout;
+    private readonly Action _onClosed;
+
+    public HttpGrpcChannel(Uri address, RaftKvClientOptions options, Action onClosed)
+    {
+        _onClosed = onClosed;
+        _probeAddress = new Uri(address, "/grpc.health.v1.Health/Check");
+        _tls = address.Scheme == Uri.UriSchemeHttps ? new ClientTlsHandshaker(options) : null;
+        _keepAliveTimeout = options.KeepAliveInterval / 2;
+        SocketsHttpHandler handler = new()
+        {
+            ConnectCallback = ConnectAsync,
+            ConnectTimeout = options.ConnectTimeout,
+            EnableMultipleHttp2Connections = true,
+            KeepAlivePingDelay = options.KeepAliveInterval,
+            KeepAlivePingTimeout = options.KeepAliveInterval,
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+            UseProxy = false,
+        };
+        _http = new HttpClient(new MessageSizeErrorRewriter(handler)) { Timeout = Timeout.InfiniteTimeSpan };
+        if (options.OperatorAccount is { } account)
+            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.ToolHeader, Uri.EscapeDataString(account));
+        if (options.OperatorCommand is { } command)
+            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CommandHeader, command);
+        _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
+        {
+            // Pass an HttpClient. With a handler, the channel would manage connections itself, and back off for up to two minutes after a failure.
+            HttpClient = _http,
+            MaxReceiveMessageSize = options.AnswerBytesMax,
+            MaxSendMessageSize = null,
+        });
+        Invoker = _channel.CreateCallInvoker();
+    }
+
+    public CallInvoker Invoker { get; }
+
+    public async Task ProbeAsync(CancellationToken cancellationToken)
+    {
+        // The body is an empty gRPC message.
+        using HttpRequestMessage request = new(HttpMethod.Post, _probeAddress)
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = new ByteArrayContent(new byte[5]) { Headers = { ContentType = new MediaTypeHeaderValue("application/grpc") } },
+            Headers = { TE = { new TransferCodingWithQualityHeaderValue("trailers") } },
+        };
+        using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken).ConfigureAwait(false);
+    }
+
+    public void Dispose()
+    {
+        _channel.Dispose();
+        _http.Dispose();
+    }
+
+    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    {
+        DnsEndPoint endPoint = context.DnsEndPoint;
+        IPAddress[] addresses = IPAddress.TryParse(endPoint.Host, out IPAddress? address)
+            ? [address]
+            : await Dns.GetHostAddressesAsync(endPoint.Host, cancellationToken).ConfigureAwait(false);
+        Socket socket = await ParallelSocketDialer.DialAsync(addresses, endPoint.Port, cancellationToken).ConfigureAwait(false);
+        TcpKeepalive.Enable(socket, _keepAliveTimeout);
+        CloseNotifyingStream plain = new(socket, _onClosed);
+        // Set up TLS here and not in the handler, which would keep using the certificates that it loaded at startup.
+        return _tls is null ? plain : await _tls.HandshakeAsync(plain, _probeAddress.IdnHost, cancellationToken).ConfigureAwait(false);
+    }
+
+    private sealed class CloseNotifyingStream(Socket socket, Action onClosed) : NetworkStream(socket, ownsSocket: true)
+    {
+        protected override void Dispose(bool disposing)
+        {
+            if (disposing)
+                onClosed();
+            base.Dispose(disposing);
+        }
+    }
+}

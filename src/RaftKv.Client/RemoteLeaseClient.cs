@@ -1,0 +1,131 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using Grpc.Core;
+using RaftKv.Calls;
+using RaftKv.Client.Calls;
+using RaftKv.Client.Messages;
+using RaftKv.Commands;
+using RaftKv.Etcd.Wire;
+using RaftKv.Leases;
+using LeaseStatus = RaftKv.Leases.LeaseStatus;
+
+namespace RaftKv.Client;
+
+/// <summary>The cluster's leases, as a client uses them. Requests about one lease are idempotent, so they can be retried.</summary>
+internal sealed class RemoteLeaseClient(RetryingCallRunner calls) : ILeases
+{
+    public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
+    {
+        long seconds = ClientRequestValidator.ToTtlSeconds(timeToLive);
+        while (true)
+        {
+            // The client generates the ID, so that a retry does not grant a second lease.
+            long lease = id == 0 ? NewRandomId() : id;
+            LeaseGrantRequest request = new() { ID = lease, TTL = seconds };
+            try
+            {
+                // A grant with a random ID is safe to retry. That includes the leases for expiring keys, whose IDs are random too.
+                CallKind kind = id == 0 || TtlLeaseIdRange.Contains(id) ? CallKind.RetryableWrite : CallKind.Write;
+                LeaseGrantResponse granted =
+                    await calls.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
+                return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromSeconds(granted.TTL), Revision = granted.Header?.Revision ?? 0 };
+            }
+            catch (RaftKvException conflict) when (id == 0 && conflict.Error == RaftKvError.LeaseTaken)
+            {
+                // The random ID is in use. Retry with a new one.
+            }
+        }
+    }
+
+    public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
+    {
+        long seconds = await calls.RunAsync(CallKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+        return seconds > 0 ? new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromSeconds(seconds) } : throw NotFound(id);
+    }
+
+    public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
+        await calls.RunAsync(CallKind.RetryableWrite, attempt => RevokeAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+
+    public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
+    {
+        LeaseTimeToLiveRequest request = new() { ID = id, Keys = withKeys };
+        LeaseTimeToLiveResponse response = await calls.RunAsync(
+            CallKind.Read, attempt => attempt.Endpoint.LeaseClient.LeaseTimeToLiveAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+            .ConfigureAwait(false);
+        if (response.TTL < 0)
+            return null;
+        return new LeaseStatus
+        {
+            Id = id,
+            TimeToLive = TimeSpan.FromSeconds(response.GrantedTTL),
+            Remaining = TimeSpan.FromSeconds(response.TTL),
+            // etcd returns the keys unsorted.
+            Keys = [.. response.Keys.Select(key => key.Memory).Order(KeyComparer)],
+        };
+    }
+
+    public async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default)
+    {
+        LeaseLeasesResponse response = await calls.RunAsync(
+            CallKind.Read, attempt => attempt.Endpoint.LeaseClient.LeaseLeasesAsync(new LeaseLeasesRequest(), attempt.Options).ResponseAsync,
+            cancellationToken)
+            .ConfigureAwait(false);
+        return [.. response.Leases.Select(lease => lease.ID).OrderBy(id => (ulong)id)];
+    }
+
+    private static Comparer<ReadOnlyMemory<byte>> KeyComparer { get; } =
+        Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
+
+    private static async Task<LeaseGrantResponse> GrantAsync(CallAttempt attempt, LeaseGrantRequest request)
+    {
+        CallOptions options = SpaceReserveScope.Current == SpaceReserveUse.None
+            ? attempt.Options
+            : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWriteLimits.UseReserveHeaderName, "true")]);
+        try
+        {
+            return await attempt.Endpoint.LeaseClient.LeaseGrantAsync(request, options).ConfigureAwait(false);
+        }
+        catch (RpcException conflict) when (attempt.MayBeDuplicate && RpcErrorClassifier.Classify(conflict).Error == RaftKvError.LeaseTaken)
+        {
+            // The previous attempt has granted the lease.
+            return new LeaseGrantResponse { ID = request.ID, TTL = request.TTL };
+        }
+    }
+
+    private static async Task<long> KeepAliveAsync(CallAttempt attempt, long id)
+    {
+        using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
+            attempt.Endpoint.LeaseRenewalClient.LeaseKeepAlive(attempt.Options);
+        try
+        {
+            await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }).ConfigureAwait(false);
+            await call.RequestStream.CompleteAsync().ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is not RpcException)
+        {
+            // Ignore the failed write, whose exception type varies. The read below reports the broken connection as an RpcException.
+        }
+        return await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false)
+            ? call.ResponseStream.Current.TTL
+            : throw new RpcException(new Status(StatusCode.Unavailable, "The server ended the call without a response."));
+    }
+
+    private static async Task<LeaseRevokeResponse> RevokeAsync(CallAttempt attempt, long id)
+    {
+        try
+        {
+            return await attempt.Endpoint.LeaseClient.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }, attempt.Options).ConfigureAwait(false);
+        }
+        catch (RpcException notFound) when (attempt.MayBeDuplicate && RpcErrorClassifier.Classify(notFound).Error == RaftKvError.LeaseNotFound)
+        {
+            return new LeaseRevokeResponse();
+        }
+    }
+
+    private static long NewRandomId() =>
+        TtlLeaseIdRange.MapOutsideRange(BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long))));
+
+    private static RaftKvException NotFound(long id) =>
+        new($"There is no lease {id}: it has expired, was revoked or was never "
+            + "granted.", WriteOutcome.NotApplied) { Error = RaftKvError.LeaseNotFound };
+}

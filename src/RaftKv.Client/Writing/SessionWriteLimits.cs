@@ -1,0 +1,34 @@
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv;
+
+/// <summary>The limits for session writes that client and server share, in addition to writes.proto.</summary>
+internal static class SessionWriteLimits
+{
+    /// <summary>The maximum number of writes in flight in one session.</summary>
+    public const int SlotsMax = 16 * 1024;
+
+    /// <summary>The maximum number of writes in one stream message.</summary>
+    public const int BatchWritesMax = 256;
+
+    /// <summary>The header of a lease grant that may use the reserve, like a write with <see cref="SessionWrite.UsesReserve"/>.</summary>
+    public const string UseReserveHeaderName = "raftkv-reserve";
+
+    /// <summary>The maximum size of a stream message.</summary>
+    public const int BatchBytesMax = 64 * 1024;
+
+    /// <summary>
+    /// Whether the response contains no key-value pairs. Other responses can be large, so they need a separate call with its own memory limits.
+    /// </summary>
+    public static bool HasSmallResponse(SessionWrite write) => write.RequestCase switch
+    {
+        SessionWrite.RequestOneofCase.Put => !write.Put.PrevKv,
+        SessionWrite.RequestOneofCase.DeleteRange => !write.DeleteRange.PrevKv,
+        SessionWrite.RequestOneofCase.Txn => HasSmallResponse(write.Txn),
+        _ => false,
+    };
+
+    private static bool HasSmallResponse(TxnRequest transaction) => transaction.Success.Concat(transaction.Failure).All(static operation =>
+        operation is { RequestPut.PrevKv: false } or { RequestDeleteRange.PrevKv: false }
+        || (operation.RequestTxn is { } nested && HasSmallResponse(nested)));
+}

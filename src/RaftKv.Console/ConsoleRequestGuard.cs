@@ -1,0 +1,155 @@
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using RaftKv.WebConsole.Responses;
+
+namespace RaftKv.WebConsole;
+
+/// <summary>Authorizes the console's requests, audits them, and turns failures into error responses.</summary>
+internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPolicy hiddenKeys, ConsoleAuditRecorder audit)
+{
+    /// <summary>
+    /// The header that scripts must send with a change. It prevents cross-site request forgery, because other sites' pages cannot set it.
+    /// </summary>
+    public const string CsrfHeaderName = "X-RaftKv-Console";
+
+    /// <summary>Wraps the handler of a listing or a status. It is audited only if it is denied.</summary>
+    public RequestDelegate WrapRead(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: false, isAudited: false);
+
+    /// <summary>Wraps the handler of a read that shows the content of one key or object. It is always audited.</summary>
+    public RequestDelegate WrapAuditedRead(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: false, isAudited: true);
+
+    /// <summary>Wraps the handler of a change. It is always audited.</summary>
+    public RequestDelegate WrapWrite(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: true, isAudited: true);
+
+    /// <summary>Audits a stream now, before it sends any value.</summary>
+    public void AuditStreamStart(HttpContext context) => audit.Record(context, failure: null);
+
+    /// <summary>Whether the user may make changes.</summary>
+    public async Task<bool> MayWriteAsync(HttpContext context)
+    {
+        if (options.WritePolicy is not { } policy)
+            return options.AllowsWrites;
+        IAuthorizationService authorization = context.RequestServices.GetRequiredService<IAuthorizationService>();
+        return (await authorization.AuthorizeAsync(context.User, context, policy).ConfigureAwait(false)).Succeeded;
+    }
+
+    /// <summary>The keys that the user may neither see nor change.</summary>
+    public async ValueTask<ConfidentialKeys> GetHiddenKeysAsync(HttpContext context)
+    {
+        bool isAuthorized = options.WritePolicy is not null || EndpointAuthorizationInspector.IsAuthorized(context);
+        return options.ShowsConfidentialKeys || (isAuthorized && await MayWriteAsync(context).ConfigureAwait(false))
+            ? ConfidentialKeys.None
+            : hiddenKeys.Keys;
+    }
+
+    /// <summary>Refuses a request about a key that is hidden from its user.</summary>
+    public async ValueTask RequireAccessAsync(HttpContext context, ReadOnlyMemory<byte> key)
+    {
+        if ((await GetHiddenKeysAsync(context).ConfigureAwait(false)).Contains(key))
+            throw ConfidentialKeyError("This key is confidential.");
+    }
+
+    /// <summary>Refuses a backup that would contain keys that are hidden from the user.</summary>
+    public async ValueTask RequireAccessToBackupAsync(HttpContext context)
+    {
+        if (!(await GetHiddenKeysAsync(context).ConfigureAwait(false)).IsEmpty
+            && await hiddenKeys.BackupMayContainHiddenKeysAsync(context.RequestAborted).ConfigureAwait(false))
+            throw ConfidentialKeyError("The backup was refused, because it would contain confidential keys.");
+    }
+
+    /// <summary>Reads the body of a request.</summary>
+    public static async Task<T> ReadBodyAsync<T>(HttpContext context, JsonTypeInfo<T> type)
+        where T : class
+    {
+        T body = await JsonSerializer.DeserializeAsync(context.Request.Body, type, context.RequestAborted).ConfigureAwait(false)
+            ?? throw new JsonException("The request has no content.");
+        ConsoleAuditRecorder.SaveBody(context, JsonSerializer.SerializeToElement(body, type));
+        return body;
+    }
+
+    /// <summary>Sends a JSON response.</summary>
+    public static Task SendJsonAsync<T>(HttpContext context, T response, JsonTypeInfo<T> type, int status = StatusCodes.Status200OK)
+    {
+        context.Response.StatusCode = status;
+        return context.Response.WriteAsJsonAsync(response, type, cancellationToken: context.RequestAborted);
+    }
+
+    /// <summary>Sends an error response.</summary>
+    public static Task SendErrorAsync(HttpContext context, int status, string reason, bool mayHaveHappened = false) =>
+        SendJsonAsync(
+            context, new ErrorResponse { Error = reason, MayHaveHappened = mayHaveHappened }, ConsoleJsonContext.Default.ErrorResponse, status);
+
+    private async Task ServeAsync(HttpContext context, RequestDelegate handler, bool isWrite, bool isAudited)
+    {
+        context.Response.Headers.CacheControl = "no-store";
+        context.Response.Headers.XContentTypeOptions = "nosniff";
+        Exception? failure = null;
+        try
+        {
+            if (await FindRefusalAsync(context, isWrite).ConfigureAwait(false) is { } refusal)
+            {
+                await ConsoleAuditRecorder.SaveRefusedBodyAsync(context).ConfigureAwait(false);
+                throw new BadHttpRequestException(refusal, StatusCodes.Status403Forbidden);
+            }
+            await handler(context).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            failure = error;
+            if (error is OperationCanceledException && context.RequestAborted.IsCancellationRequested)
+                return;
+            if (context.Response.HasStarted || StatusOf(error) is 0)
+                throw;
+            bool mayHaveHappened = isWrite && error is RaftKvException { Outcome: WriteOutcome.Unknown };
+            await SendErrorAsync(context, StatusOf(error), error.Message, mayHaveHappened).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (isAudited || context.Response.StatusCode == StatusCodes.Status403Forbidden)
+                audit.Record(context, failure);
+        }
+    }
+
+    private async Task<string?> FindRefusalAsync(HttpContext context, bool isWrite)
+    {
+        if (!IsSameOrigin(context.Request, isWrite))
+        {
+            return $"The console accepts requests only from its own page. Scripts must send the header {CsrfHeaderName}, with any value. Behind a "
+                + "proxy, call UseForwardedHeaders so that the application sees the browser's address.";
+        }
+        return !isWrite || await MayWriteAsync(context).ConfigureAwait(false) ? null
+            : options.WritePolicy is { } policy ? $"Only users who satisfy the policy '{policy}' can make changes."
+            : "This console is read-only. To allow changes, set WritePolicy or AllowsWrites.";
+    }
+
+    private static BadHttpRequestException ConfidentialKeyError(string message) => new(
+        $"{message} Access requires the console's WritePolicy, an authorized user on a console with AllowsWrites, or the option "
+        + "ShowsConfidentialKeys.",
+        StatusCodes.Status403Forbidden);
+
+    // The same-origin check. Newer browsers always send Sec-Fetch-Site, and all browsers send Origin with a POST.
+    private static bool IsSameOrigin(HttpRequest request, bool isWrite)
+    {
+        string? site = request.Headers["Sec-Fetch-Site"];
+        if (site == "same-origin")
+            return true;
+        string? origin = request.Headers.Origin;
+        if (origin is not null)
+            return site is null && Uri.TryCreate(origin, UriKind.Absolute, out Uri? originUri) && originUri.Authority == request.Host.Value;
+        return site is null or "none" && (!isWrite || request.Headers.ContainsKey(CsrfHeaderName));
+    }
+
+    private static int StatusOf(Exception error) => error switch
+    {
+        InvalidRequestException or JsonException or FormatException or FutureRevisionException => StatusCodes.Status400BadRequest,
+        BadHttpRequestException bad => bad.StatusCode,
+        CompactedException => StatusCodes.Status410Gone,
+        RaftKvException { Error: RaftKvError.MembershipRefused or RaftKvError.InvalidTarget or RaftKvError.NotLeader } =>
+            StatusCodes.Status409Conflict,
+        RaftKvException or ObjectDisposedException => StatusCodes.Status503ServiceUnavailable,
+        _ => 0,
+    };
+}

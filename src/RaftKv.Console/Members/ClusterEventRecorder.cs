@@ -1,0 +1,99 @@
+using RaftKv.Housekeeping;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.WebConsole.Responses;
+
+namespace RaftKv.WebConsole.Members;
+
+/// <summary>The cluster's recent events, as this member observed them.</summary>
+internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider time)
+{
+    private const int EventsMax = 50;
+
+    private readonly Lock _lock = new();
+    private readonly LinkedList<ClusterEventDto> _events = new();
+    private NodeId? _leader;
+    private HashSet<NodeId> _members = [];
+    private HashSet<NodeId> _unreachableMembers = [];
+    private HashSet<string> _alarms = [];
+
+    /// <summary>Returns the events, newest first.</summary>
+    public IReadOnlyList<ClusterEventDto> List()
+    {
+        lock (_lock)
+            return [.. _events];
+    }
+
+    /// <summary>Records each leader change, until the token is canceled or the member stops.</summary>
+    public async Task RecordLeaderChangesAsync(CancellationToken stopping)
+    {
+        await foreach (LeaderChange change in store.WatchLeaderAsync(stopping).ConfigureAwait(false))
+            RecordLeaderChange(change);
+    }
+
+    /// <summary>Records the changes to members, reachability and alarms since the last call.</summary>
+    public void RecordChanges()
+    {
+        HashSet<NodeId> members = [.. store.Members.List().Select(static member => member.NodeId)];
+        if (_members.Count > 0)
+        {
+            foreach (NodeId joined in members.Except(_members))
+                Add($"Member {Name(joined)} joined the cluster.");
+            foreach (NodeId removed in _members.Except(members))
+                Add($"Member {Name(removed)} was removed.");
+        }
+        _members = members;
+        // Only a leader reports which members are unreachable.
+        if (store.Status.Health is { } health)
+        {
+            foreach (NodeId unreachable in health.Absent.Except(_unreachableMembers))
+                Add($"Member {Name(unreachable)} is unreachable.", isProblem: true);
+            foreach (NodeId recovered in _unreachableMembers.Except(health.Absent).Intersect(members))
+                Add($"Member {Name(recovered)} is reachable again.");
+            _unreachableMembers = [.. health.Absent];
+        }
+        HashSet<string> alarms = [.. store.Alarms.Current.Select(Describe)];
+        foreach (string raised in alarms.Except(_alarms))
+            Add($"Alarm: {raised}", isProblem: true);
+        foreach (string cleared in _alarms.Except(alarms))
+            Add($"Alarm cleared: {cleared}");
+        _alarms = alarms;
+    }
+
+    /// <summary>Describes an alarm in one sentence.</summary>
+    public string Describe(StoreAlarm alarm) => alarm.Kind switch
+    {
+        AlarmKind.NoSpace => $"The store of member {Name(alarm.Member)} has reached its quota; puts are rejected.",
+        AlarmKind.Corrupt => $"The state of member {Name(alarm.Member)} differs from the others; puts are rejected.",
+        _ => $"{alarm.Kind} (member {Name(alarm.Member)})",
+    };
+
+    private void RecordLeaderChange(LeaderChange change)
+    {
+        string leaderText = change.Leader is { } leader ? $"Member {Name(leader)} leads in term {change.Term}" : "No leader is known";
+        string previousLeader = _leader is { } last ? $"member {Name(last)}" : "the leader";
+        string? reason = change.Reason switch
+        {
+            LeaderChangeReason.LeaderSilent => $"{previousLeader} stopped sending heartbeats",
+            LeaderChangeReason.QuorumLost => "the quorum was lost",
+            LeaderChangeReason.DiskStuck => $"the disk of {previousLeader} stalled",
+            LeaderChangeReason.HandedOver => $"{previousLeader} transferred leadership, or other members lost contact with it",
+            LeaderChangeReason.MemberStopped => "this member has stopped",
+            _ => null,
+        };
+        _leader = change.Leader ?? _leader;
+        Add(reason is null ? $"{leaderText}." : $"{leaderText}: {reason}.", isProblem: change.Leader is null && reason is not null);
+    }
+
+    private void Add(string text, bool isProblem = false)
+    {
+        lock (_lock)
+        {
+            _events.AddFirst(new ClusterEventDto(time.GetUtcNow(), text, isProblem));
+            if (_events.Count > EventsMax)
+                _events.RemoveLast();
+        }
+    }
+
+    private string Name(NodeId member) => store.Diagnostics.LabelOf(member);
+}

@@ -1,0 +1,43 @@
+using RaftKv.Diagnostics;
+using RaftKv.Hosting.Work;
+
+namespace RaftKv.WebConsole.Members;
+
+/// <summary>Looks for stuck work on demand. Reading queues needs a quorum, so the overview waits only briefly. Not thread-safe.</summary>
+internal sealed class StuckWorkDetector(JobAndQueueOperations work, TimeProvider time)
+{
+    // Longer than the interval of the members' examination, because counting a long queue reads all its keys.
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(2);
+
+    private Task _refreshTask = Task.CompletedTask;
+    private volatile IReadOnlyList<Finding> _latestFindings = [];
+    private long? _refreshedAt;
+
+    /// <summary>Returns the latest findings.</summary>
+    public async Task<IReadOnlyList<Finding>> GetFindingsAsync()
+    {
+        if (_refreshTask.IsCompleted && (_refreshedAt is not { } ended || time.GetElapsedTime(ended) >= Interval))
+        {
+            _refreshTask = Task.Run(RefreshAsync);
+            await _refreshTask.WaitAsync(WaitMax, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        return _latestFindings;
+    }
+
+    private async Task RefreshAsync()
+    {
+        try
+        {
+            _latestFindings = await work.GetFindingsAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            // The message is left to the pages, which check whether the user may see the keys that it names.
+            string text = $"Jobs and queues could not be examined ({failure.GetType().Name}).";
+            _latestFindings =
+                [new Finding(CheckNames.Queue, IsCritical: false, [], text, "If this persists, open the pages Jobs and Queues for the error.")];
+        }
+        _refreshedAt = time.GetTimestamp();
+    }
+}

@@ -1,0 +1,150 @@
+using System.Collections;
+using System.Globalization;
+using System.Text;
+using Google.Protobuf;
+using Google.Protobuf.Reflection;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
+using RaftKv.Etcd.Users;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Calls;
+
+/// <summary>Records calls in the audit trail. It lists the calls that are exempt, so that a new call is audited by default.</summary>
+internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker access, ILoggerFactory loggers)
+{
+    private const string KvServicePrefix = "/etcdserverpb.KV/";
+
+    // The services for applications' data, and gRPC's own.
+    private static readonly string[] UnauditedServicePrefixes =
+        [KvServicePrefix, "/etcdserverpb.Lease/", "/etcdserverpb.Watch/", "/raftkvpb.Writes/", "/v3lockpb.", "/v3electionpb.", "/grpc."];
+
+    private readonly AuditTrail _trail = store.CreateAuditTrail(loggers);
+
+    /// <summary>
+    /// Describes a call before it runs, because the call may change its own user or modify its request. Returns null if the call is exempt.
+    /// </summary>
+    /// <param name="context">The call.</param>
+    /// <param name="request">Its request, or null for a stream of requests.</param>
+    public AuditEntry? Begin(ServerCallContext context, object? request)
+    {
+        if (IsOperatorAction(context, request))
+            return CreateEntry(context, request, isKeyWrite: false);
+        return request is PutRequest or DeleteRangeRequest or TxnRequest or LeaseRevokeRequest && _trail.IncludesKeyWrites
+            ? CreateEntry(context, request, isKeyWrite: true)
+            : null;
+    }
+
+    /// <summary>Records a call that has succeeded, unless it is exempt.</summary>
+    public void RecordSuccess(AuditEntry? entry, object? response = null)
+    {
+        if (entry is not null)
+            _trail.Record(entry, AuditResult.Succeeded, response is TxnResponse { Succeeded: false } ? "the failure branch ran" : "");
+    }
+
+    /// <summary>Records a call that has failed, perhaps before <see cref="Begin"/>. A denial is recorded for exempt calls too.</summary>
+    public void RecordFailure(AuditEntry? entry, ServerCallContext context, object? request, Status status)
+    {
+        if (entry is null or { IsKeyWrite: true } && ResultOf(status) == AuditResult.Denied && !IsOperatorAction(context, request))
+        {
+            RecordDenial(context, request, status, entry?.User);
+            return;
+        }
+        entry ??= Begin(context, request);
+        // Do not record the message of an unexpected error, because it may quote a value.
+        if (entry is not null)
+            _trail.Record(entry, ResultOf(status), status.StatusCode == StatusCode.Unknown ? nameof(StatusCode.Unknown) : status.Detail);
+    }
+
+    /// <summary>Records the denial of an application's call or of one watch. A stale token is routine, because the client logs in again.</summary>
+    /// <param name="context">The call.</param>
+    /// <param name="request">The denied request, or null if it is unknown.</param>
+    /// <param name="status">The error.</param>
+    /// <param name="user">The user who was admitted earlier, or null to identify the caller now.</param>
+    public void RecordDenial(ServerCallContext context, object? request, Status status, string? user)
+    {
+        bool isStale = user is null && (status.Detail == EtcdErrorStatus.AuthRevisionOld.Detail
+            || (status.Detail == EtcdErrorStatus.InvalidToken.Detail && access.HasExpiredToken(context)));
+        if (!isStale)
+            _trail.Record(CreateEntry(context, request, isKeyWrite: false, user), AuditResult.Denied, status.Detail);
+        else if (_trail.IncludesKeyWrites)
+            _trail.RecordAtDebugLevel(CreateEntry(context, request, isKeyWrite: false), AuditResult.Denied, status.Detail);
+    }
+
+    private static bool IsOperatorAction(ServerCallContext context, object? request)
+    {
+        string method = context.Method;
+        if (method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
+            return request is CompactionRequest || context.GetHeader(AuditEntry.ToolHeader) is not null;
+        foreach (string service in UnauditedServicePrefixes)
+        {
+            if (method.StartsWith(service, StringComparison.Ordinal))
+                return false;
+        }
+        return !AuditTrail.IsStatusQuery(method)
+            && request is not (MemberListRequest or FactsRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get });
+    }
+
+    private static AuditResult ResultOf(Status status) => status.StatusCode switch
+    {
+        StatusCode.PermissionDenied or StatusCode.Unauthenticated => AuditResult.Denied,
+        _ when new[] { EtcdErrorStatus.UserEmpty, EtcdErrorStatus.AuthFailed, EtcdErrorStatus.AuthRevisionOld, EtcdErrorStatus.NoPasswordUser }
+            .Any(denial => denial.Detail == status.Detail) => AuditResult.Denied,
+        StatusCode.Unknown or StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => AuditResult.Unknown,
+        _ => AuditResult.Failed,
+    };
+
+    private static void AddFields(AuditTargetBuilder target, IMessage message, string prefix)
+    {
+        foreach (FieldDescriptor field in message.Descriptor.Fields.InFieldNumberOrder())
+        {
+            object? content = field.Accessor.GetValue(message);
+            foreach (object? item in content as IList ?? new[] { content })
+                AddField(target, prefix + field.Name, item);
+        }
+    }
+
+    private static void AddField(AuditTargetBuilder target, string path, object? content)
+    {
+        switch (content)
+        {
+            case IMessage nested:
+                AddFields(target, nested, $"{path}.");
+                break;
+            case ByteString bytes:
+                target.AddText(path, bytes.Span);
+                break;
+            case string text:
+                target.AddText(path, Encoding.UTF8.GetBytes(text));
+                break;
+            // Member IDs are unsigned, and operators know them in hexadecimal.
+            case ulong id and not 0:
+                target.AddLiteral(path, id.ToString("x", CultureInfo.InvariantCulture));
+                break;
+            case true:
+                target.AddLiteral(path, "true");
+                break;
+            case (long and not 0L) or (int and not 0) or Enum:
+                target.AddLiteral(path, Convert.ToString(content, CultureInfo.InvariantCulture)!);
+                break;
+        }
+    }
+
+    private AuditEntry CreateEntry(ServerCallContext context, object? request, bool isKeyWrite, string? user = null)
+    {
+        string? account = context.GetHeader(AuditEntry.ToolHeader);
+        AuditEntry entry = new(account is null ? "etcd" : "tool", context.Method, HttpCallerIdentity.RemoteAddressOf(context.ResolveHttpContext()))
+        {
+            User = user ?? access.FindUser(context)?.Name.ToStringUtf8() ?? HttpCallerIdentity.UserOf(context.ResolveHttpContext()),
+            OsAccount = account is null ? null : Uri.UnescapeDataString(account),
+            IsKeyWrite = isKeyWrite,
+        };
+        entry.Target.AddText("command", Encoding.UTF8.GetBytes(context.GetHeader(AuditEntry.CommandHeader) ?? ""));
+        if (request is IMessage message)
+            AddFields(entry.Target, message, "");
+        return entry;
+    }
+}

@@ -1,0 +1,192 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Globalization;
+using System.IO.Pipelines;
+using System.Text;
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using RaftKv.Etcd.Gateway;
+using RaftKv.Etcd.Memory;
+
+namespace RaftKv.Etcd.Calls;
+
+/// <summary>
+/// Serves small gRPC calls for keys straight from the HTTP request, because routing and the gRPC library cost more CPU time than the store does. A
+/// request that is large, compressed or malformed, or that must wait for memory, is left untouched for the library.
+/// </summary>
+/// <remarks>Interceptors and gRPC's own telemetry do not see these calls, so only the <c>raftkv</c> server uses this class.</remarks>
+internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter admission, ByteCountingMarshaller marshallers, TimeProvider time)
+{
+    private const string ContentType = "application/grpc";
+    private const int PrefixBytes = 5;
+
+    private readonly Dictionary<string, FastPathHandler> _handlers = [];
+
+    // Consumes the body and starts the call, which then owns the deadline. Returns null, and leaves the body and the deadline untouched, if the call
+    // cannot be served.
+    private delegate Task? FastPathHandler(HttpContext http, ReadOnlySequence<byte> body, GrpcDeadline deadline);
+
+    /// <summary>Adds a unary call if it belongs to the KV service. Other calls are too rare to benefit.</summary>
+    public void Add<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>
+    {
+        if (!path.StartsWith(CallGate.KvServicePrefix, StringComparison.Ordinal))
+            return;
+        NonBlockingMemoryBudget memory = admission.BudgetFor(path);
+        _handlers.Add(path, (http, body, deadline) =>
+        {
+            long cost = admission.CostOf(body.Length - PrefixBytes);
+            if (!memory.TryTake(cost))
+                return null;
+            if (TryParse<TRequest>(body.Slice(PrefixBytes)) is not { } request)
+            {
+                memory.Return(cost);
+                return null;
+            }
+            http.Request.BodyReader.AdvanceTo(body.End);
+            return RunAsync(http, path, request, call, deadline, (memory, cost));
+        });
+    }
+
+    /// <summary>Serves a request, or passes it on. Use it as middleware before routing.</summary>
+    public Task ServeAsync(HttpContext http, RequestDelegate next)
+    {
+        HttpRequest request = http.Request;
+        if (!_handlers.TryGetValue(request.Path.Value ?? "", out FastPathHandler? handler)
+            || request.ContentType is not (ContentType or $"{ContentType}+proto")
+            || !HttpMethods.IsPost(request.Method) || !HttpProtocol.IsHttp2(request.Protocol))
+        {
+            return next(http);
+        }
+        GrpcDeadline deadline = new(http, time);
+        ValueTask<ReadResult> reading = ReadAsync(request.BodyReader, deadline.ReadToken);
+        return reading.IsCompletedSuccessfully
+            ? Dispatch(http, reading.Result, deadline, handler, next)
+            : DispatchAsync(http, reading, deadline, handler, next);
+    }
+
+    // Reads until the body has ended, or is known to be something other than one small message.
+    private static async ValueTask<ReadResult> ReadAsync(PipeReader reader, CancellationToken cancellationToken)
+    {
+        ReadResult read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
+        while (read is { IsCompleted: false, IsCanceled: false } && read.Buffer.Length <= Math.Max(PrefixBytes - 1, SmallMessageLength(read.Buffer)))
+        {
+            reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+            read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
+        }
+        return read;
+    }
+
+    private static async Task DispatchAsync(
+        HttpContext http, ValueTask<ReadResult> reading, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
+    {
+        ReadResult read;
+        try
+        {
+            read = await reading.ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is OperationCanceledException or IOException)
+        {
+            using (deadline)
+                deadline.FailUnreadRequest();
+            return;
+        }
+        await Dispatch(http, read, deadline, handler, next).ConfigureAwait(false);
+    }
+
+    private static Task Dispatch(HttpContext http, ReadResult read, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
+    {
+        ReadOnlySequence<byte> body = read.Buffer;
+        if (read.IsCompleted && body.Length == SmallMessageLength(body) && !deadline.HasPassed && handler(http, body, deadline) is { } call)
+            return call;
+        // Since .NET 10, this also resets the examined position, so the next read does not wait for more data.
+        http.Request.BodyReader.AdvanceTo(body.Start);
+        using (deadline)
+            return deadline.TryPropagate() ? next(http) : Task.CompletedTask;
+    }
+
+    // Returns the length of the first message, including its prefix. Returns -1 if the message is large or compressed, or the prefix is incomplete.
+    private static long SmallMessageLength(ReadOnlySequence<byte> body)
+    {
+        SequenceReader<byte> prefix = new(body);
+        return prefix.TryRead(out byte flags) && flags == 0 && prefix.TryReadBigEndian(out int length)
+            && length is >= 0 and <= CallMemoryLimits.SmallMessageBytesMax
+            ? PrefixBytes + length
+            : -1;
+    }
+
+    private T? TryParse<T>(ReadOnlySequence<byte> payload) where T : class, IMessage, new()
+    {
+        try
+        {
+            return marshallers.Read<T>(payload);
+        }
+        catch (InvalidProtocolBufferException)
+        {
+            // Leave a malformed request to the gRPC library, which parses it again and reports the error.
+            return null;
+        }
+    }
+
+    private async Task RunAsync<TRequest, TResponse>(
+        HttpContext http, string path, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call, GrpcDeadline deadline,
+        (NonBlockingMemoryBudget From, long Bytes) reservation)
+        where TRequest : class
+        where TResponse : IMessage
+    {
+        DateTime deadlineTime = deadline.Remaining is { } remaining ? (time.GetUtcNow() + remaining).UtcDateTime : DateTime.MaxValue;
+        HttpResponse response = http.Response;
+        response.ContentType = ContentType;
+        try
+        {
+            TResponse message = await gate.RunAsync(
+                new FastPathCallContext(http, path, deadlineTime, deadline.CallToken), request, call).ConfigureAwait(false);
+            // A large range writes its response directly, so there may be nothing left to write.
+            if (!response.HasStarted)
+            {
+                await response.StartAsync(CancellationToken.None).ConfigureAwait(false);
+                Write(message, response.BodyWriter);
+            }
+            response.AppendTrailer("grpc-status", "0");
+        }
+        catch (RpcException error)
+        {
+            // A call that fails after its response has started resets the stream itself.
+            if (response.HasStarted)
+                return;
+            response.Headers.GrpcStatus = error.StatusCode.ToString("D");
+            response.Headers.GrpcMessage = PercentEncode(error.Status.Detail);
+        }
+        finally
+        {
+            reservation.From.Return(reservation.Bytes);
+            deadline.Dispose();
+        }
+    }
+
+    private void Write(IMessage message, PipeWriter body)
+    {
+        int size = message.CalculateSize();
+        Span<byte> prefix = body.GetSpan(PrefixBytes);
+        prefix[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(prefix[1..], size);
+        body.Advance(PrefixBytes);
+        marshallers.Write(message, size, body);
+    }
+
+    // Percent-encodes a status message, as the gRPC over HTTP/2 specification requires for Status-Message.
+    private static string PercentEncode(string text)
+    {
+        StringBuilder encoded = new(text.Length);
+        foreach (byte utf8Byte in Encoding.UTF8.GetBytes(text))
+        {
+            if (utf8Byte is >= (byte)' ' and <= (byte)'~' and not (byte)'%')
+                encoded.Append((char)utf8Byte);
+            else
+                encoded.Append(CultureInfo.InvariantCulture, $"%{utf8Byte:X2}");
+        }
+        return encoded.ToString();
+    }
+}

@@ -1,0 +1,106 @@
+using Google.Protobuf;
+using Grpc.AspNetCore.Server.Model;
+using Grpc.Core;
+using RaftKv.Etcd.Telemetry;
+
+namespace RaftKv.Etcd.Calls;
+
+/// <summary>
+/// Registers each API call once for gRPC, JSON and metrics. gRPC's own service discovery is not used, because it takes half of the native program's
+/// startup time.
+/// </summary>
+internal sealed class RpcMethodRegistry(
+    CallGate gate, JsonGateway gateway, GrpcFastPathMiddleware fastPath, ByteCountingMarshaller marshallers, EtcdMetrics metrics)
+    : IServiceMethodProvider<RpcMethodRegistry>
+{
+    private static readonly WriteOptions BufferedWriteOptions = new(WriteFlags.BufferHint);
+
+    private readonly List<Action<ServiceMethodProviderContext<RpcMethodRegistry>>> _registrations = [];
+
+    /// <summary>Adds a unary call.</summary>
+    /// <param name="path">The method's path in gRPC.</param>
+    /// <param name="call">The service's method.</param>
+    /// <param name="jsonPaths">The paths for JSON, below <c>/v3/</c>.</param>
+    public void Add<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] jsonPaths)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new()
+    {
+        metrics.Calls.RegisterMethod(path, "unary");
+        gateway.Add(path, call, jsonPaths);
+        fastPath.Add(path, call);
+        _registrations.Add(context => context.AddUnaryMethod(
+            CreateMethod<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, callContext) => gate.RunAsync(callContext, request, call)));
+    }
+
+    /// <summary>
+    /// Adds a unary call that may write its response itself. It is registered as a server stream, because a stream of one message looks the same to
+    /// clients.
+    /// </summary>
+    /// <inheritdoc cref="Add"/>
+    public void AddWithLargeResponse<TRequest, TResponse>(
+        string path, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] jsonPaths)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new()
+    {
+        metrics.Calls.RegisterMethod(path, "unary");
+        gateway.Add(path, call, jsonPaths);
+        fastPath.Add(path, call);
+        _registrations.Add(context => context.AddServerStreamingMethod(
+            CreateMethod<TRequest, TResponse>(MethodType.ServerStreaming, path), [], async (_, request, responses, callContext) =>
+            {
+                TResponse response = await gate.RunAsync(callContext, request, call).ConfigureAwait(false);
+                responses.WriteOptions = BufferedWriteOptions;
+                if (!callContext.GetHttpContext().Response.HasStarted && !callContext.CancellationToken.IsCancellationRequested)
+                    await responses.WriteAsync(response).ConfigureAwait(false);
+            }));
+    }
+
+    /// <summary>Adds a gRPC call that wraps another call. It bypasses the gate, so its handler must pass the inner call through the gate.</summary>
+    public void AddWithoutGate<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() =>
+        _registrations.Add(context => context.AddUnaryMethod(
+            CreateMethod<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, callContext) => call(request, callContext)));
+
+    /// <summary>Adds a server-streaming call.</summary>
+    /// <inheritdoc cref="Add"/>
+    public void AddStream<TRequest, TResponse>(
+        string path, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] jsonPaths)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new()
+    {
+        metrics.Calls.RegisterMethod(path, "server_stream");
+        gateway.AddStream(path, call, jsonPaths);
+        _registrations.Add(context => context.AddServerStreamingMethod(
+            CreateMethod<TRequest, TResponse>(MethodType.ServerStreaming, path), [],
+            (_, request, responses, callContext) => gate.RunAsync(callContext, request, responses, call)));
+    }
+
+    /// <summary>Adds a bidirectional streaming call.</summary>
+    /// <inheritdoc cref="Add"/>
+    public void AddDuplex<TRequest, TResponse>(
+        string path, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] jsonPaths)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new()
+    {
+        metrics.Calls.RegisterMethod(path, "bidi_stream");
+        gateway.AddDuplex(path, call, jsonPaths);
+        _registrations.Add(context => context.AddDuplexStreamingMethod(
+            CreateMethod<TRequest, TResponse>(MethodType.DuplexStreaming, path), [],
+            (_, requests, responses, callContext) => gate.RunAsync(callContext, requests, responses, call)));
+    }
+
+    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<RpcMethodRegistry> context)
+    {
+        foreach (Action<ServiceMethodProviderContext<RpcMethodRegistry>> add in _registrations)
+            add(context);
+    }
+
+    private Method<TRequest, TResponse> CreateMethod<TRequest, TResponse>(MethodType type, string path)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new()
+    {
+        string[] parts = path.Split('/');
+        return new Method<TRequest, TResponse>(type, parts[^2], parts[^1], marshallers.For<TRequest>(), marshallers.For<TResponse>());
+    }
+}

@@ -1,0 +1,97 @@
+using System.Globalization;
+using System.Text;
+using RaftKv.Leases;
+using RaftKv.Transactions;
+using RaftKv.Watch;
+
+namespace RaftKv.Etcd.Elections;
+
+/// <summary>
+/// Manages the keys with which etcd clients compete for a lock or for leadership. Each contender has one key under a common name, and that key ends
+/// in its lease ID. The contender with the oldest key is the holder. Other keys under the name are ordinary data, and block nobody.
+/// </summary>
+internal sealed class LockContenderQueue(KeyValueStore store)
+{
+    private static readonly TimeSpan DefaultLeaseTtl = TimeSpan.FromSeconds(60);
+
+    /// <summary>Creates a contender's key, unless it exists.</summary>
+    /// <param name="name">The name of the lock or election.</param>
+    /// <param name="lease">The lease to attach the key to. 0 grants a one-minute lease that is never renewed.</param>
+    /// <param name="value">The key's value.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public async Task<LockContender> EnqueueAsync(
+        ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    {
+        if (lease == 0)
+            lease = (await store.Leases.GrantAsync(DefaultLeaseTtl, 0, cancellationToken).ConfigureAwait(false)).Id;
+        byte[] key = [.. name.Span, (byte)'/', .. Encoding.ASCII.GetBytes(FormatLeaseId(lease))];
+        KeyRange keyRange = KeyRange.Single(key);
+        TransactionResult result = await store.TransactAsync(
+            Transaction.When(Compare.CreateRevision(keyRange).Equal(0))
+                .Then(Operation.Put(key, value, new PutOptions { Lease = lease }))
+                .Else(Operation.Range(keyRange)),
+            cancellationToken).ConfigureAwait(false);
+        KeyValue? existing = result.Results[0] is RangeResult { Items: [KeyValue found] } ? found : null;
+        return new LockContender(name, key, lease, existing?.CreateRevision ?? result.Revision, result.Revision, existing);
+    }
+
+    /// <summary>
+    /// Waits until no older contender remains. It watches only the preceding contender's key, so that a release wakes only one contender.
+    /// </summary>
+    public async Task WaitUntilFirstAsync(LockContender contender, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            (KeyValue? predecessor, long revision) = await FindAsync(
+                contender.Name, contender.CreateRevision, cancellationToken).ConfigureAwait(false);
+            if (predecessor is null)
+                return;
+            WatchOptions watchOptions = new() { FromRevision = revision + 1, ExcludePuts = true };
+            KeyRange predecessorKey = KeyRange.Single(predecessor.Key);
+            await foreach (WatchBatch _ in store.WatchAsync(predecessorKey, watchOptions, cancellationToken).ConfigureAwait(false))
+                break;
+        }
+    }
+
+    /// <summary>Finds the holder's key, which is null if there is no contender.</summary>
+    public Task<(KeyValue? Holder, long Revision)> FindHolderAsync(ReadOnlyMemory<byte> name, CancellationToken cancellationToken) =>
+        FindAsync(name, createdBefore: null, cancellationToken);
+
+    /// <summary>Returns the range of keys under a name.</summary>
+    public static KeyRange KeysUnder(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
+
+    // Finds the newest contender that was created before the given revision. If no revision is given, finds the oldest contender.
+    private async Task<(KeyValue? Contender, long Revision)> FindAsync(
+        ReadOnlyMemory<byte> name, long? createdBefore, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            RangeResult found = await ReadAsync(limit: 1).ConfigureAwait(false);
+            if (found.Items is not [var first] || LockKeyMatcher.Matches(first))
+                return (found.Items is [var contender] ? contender : null, found.Revision);
+            // The key is ordinary data. List all keys to find a contender, but without their values, which may be large.
+            found = await ReadAsync(limit: 0).ConfigureAwait(false);
+            if (found.Items.FirstOrDefault(LockKeyMatcher.Matches) is not { } key)
+                return (null, found.Revision);
+            KeyValue? withValue = await store.GetAsync(key.Key, null, cancellationToken).ConfigureAwait(false);
+            if (withValue?.ModRevision == key.ModRevision)
+                return (withValue, found.Revision);
+        }
+
+        ValueTask<RangeResult> ReadAsync(int limit) => store.RangeAsync(
+            KeysUnder(name),
+            new RangeOptions
+            {
+                SortBy = SortBy.CreateRevision,
+                Descending = createdBefore is not null,
+                CreateRevisionMax = createdBefore - 1 ?? 0,
+                Limit = limit,
+                KeysOnly = limit == 0,
+            },
+            cancellationToken);
+    }
+
+    // Formats a lease ID as Go does: a negative number gets a minus sign instead of two's complement.
+    private static string FormatLeaseId(long lease) =>
+        lease < 0 ? "-" + unchecked((ulong)-lease).ToString("x", CultureInfo.InvariantCulture) : lease.ToString("x", CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,20 @@
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+
+namespace RaftKv.Etcd.Gateway;
+
+/// <summary>Reads a call's HTTP request and single headers. The gRPC library would first copy all headers, for every call.</summary>
+internal static class CallContextHttpExtensions
+{
+    public static HttpContext ResolveHttpContext(this ServerCallContext context) => context switch
+    {
+        FastPathCallContext direct => direct.Http,
+        GatewayCallContext gateway => gateway.Http,
+        _ => context.GetHttpContext(),
+    };
+
+    /// <summary>A header's value; null when the client did not send it.</summary>
+    public static string? GetHeader(this ServerCallContext context, string name) => context is GatewayCallContext
+        ? context.RequestHeaders.GetValue(name)
+        : context.ResolveHttpContext().Request.Headers.TryGetValue(name, out Microsoft.Extensions.Primitives.StringValues values) ? values[^1] : null;
+}

@@ -1,0 +1,102 @@
+using System.Net;
+using System.Net.Security;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Memory;
+using RaftKv.Etcd.Users;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>Adds the API's ports to a Kestrel server.</summary>
+/// <param name="kestrel">The server.</param>
+/// <param name="services">The API's services.</param>
+internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvider services)
+{
+    /// <summary>On a server that is shared with an application, whether its endpoint defaults have enabled TLS.</summary>
+    public Func<ListenOptions, bool> HasDefaultTls { get; init; } = static _ => false;
+
+    /// <summary>On a server that is shared with an application, the middleware that lifts its limits for one port.</summary>
+    public Func<ConnectionDelegate, ConnectionDelegate> RelaxLimitsMiddleware { get; init; } = static http => http;
+
+    /// <summary>Prepares a server that has no other ports. Its limits can simply be lifted for all of them.</summary>
+    public static ApiPortBinder ForDedicatedServer(KestrelServerOptions kestrel, IServiceProvider services)
+    {
+        ApiLimits.RelaxLimits(kestrel.Limits, services.GetRequiredService<RequestMemoryLimiter>());
+        return new ApiPortBinder(kestrel, services);
+    }
+
+    public void Listen(EndPoint address, EtcdTls? tls)
+    {
+        if (tls is null)
+            ListenWithoutTls(address);
+        else
+            ListenWithTls(address, tls);
+    }
+
+    private void ListenWithoutTls(EndPoint address)
+    {
+        SharedPortListenerFactory ports = services.GetRequiredService<SharedPortListenerFactory>();
+        kestrel.Listen(ports.Add(address, PortProtocol.Http1), listen =>
+        {
+            // This endpoint also receives the TLS connections. If the application's endpoint defaults enable TLS, those connections negotiate
+            // HTTP/1.1 or HTTP/2.
+            bool isSecure = HasDefaultTls(listen);
+            listen.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
+            if (isSecure)
+                listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware);
+            listen.Use(RelaxLimitsMiddleware);
+        });
+        kestrel.Listen(ports.Add(address, PortProtocol.Http2), listen =>
+        {
+            listen.Protocols = HttpProtocols.Http2;
+            listen.Use(next => connection => DelayUntilServingAsync(services.GetRequiredService<MemberStartupService>(), connection, next));
+            listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
+        });
+    }
+
+    private void ListenWithTls(EndPoint address, EtcdTls tls)
+    {
+        ServerCertificateProvider certificates =
+            new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
+        if (tls.TrustedRootsFile is not null)
+            services.GetService<UnprotectedApiWarningService>()?.RequiresCertificates = true;
+        kestrel.Listen(services.GetService<SharedPortListenerFactory>()?.Add(address, PortProtocol.Tls) ?? address, listen =>
+        {
+            if (HasDefaultTls(listen))
+            {
+                throw new InvalidOperationException(
+                    $"The etcd API at {address} has two TLS settings: EtcdTls, and UseHttps in ConfigureEndpointDefaults. To use EtcdTls, call "
+                    + "ConfigureEndpointDefaults after ListenEtcd. To use the application's certificate, call ListenEtcd without EtcdTls.");
+            }
+            listen.UseHttps(new TlsHandshakeCallbackOptions
+            {
+                OnConnection = context => ValueTask.FromResult(RestrictProtocols(certificates.GetTlsOptions(context.Connection), services)),
+            });
+            listen.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificates.CreateMonitorMiddleware);
+            listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
+        });
+    }
+
+    // gRPC clients send calls to any member that completes the HTTP/2 handshake. So a member delays the handshake until it can serve.
+    private static async Task DelayUntilServingAsync(MemberStartupService startup, ConnectionContext connection, ConnectionDelegate next)
+    {
+        if (startup.BlocksCalls)
+            await startup.ServingStarted.WaitAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!startup.BlocksCalls)
+            await next(connection).ConfigureAwait(false);
+    }
+
+    // The TLS counterpart of DelayUntilServingAsync: offers only HTTP/1.1 until the member can serve. Delaying HTTP/2 instead would block probes,
+    // which choose it too.
+    private static SslServerAuthenticationOptions RestrictProtocols(SslServerAuthenticationOptions options, IServiceProvider services)
+    {
+        if (services.GetService<MemberStartupService>() is { BlocksCalls: true })
+            options.ApplicationProtocols = [SslApplicationProtocol.Http11];
+        return options;
+    }
+}

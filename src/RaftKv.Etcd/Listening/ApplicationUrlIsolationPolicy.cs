@@ -1,0 +1,116 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Hosting.Server.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.AspNetCore.Routing.Matching;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>
+/// Preserves the application's own addresses (<c>--urls</c>), which Kestrel ignores once an endpoint is configured in code. The API is not served at
+/// those addresses. This object marks the API's endpoints (as metadata) and the connections to those addresses (as a feature).
+/// </summary>
+internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFilter, IEndpointSelectorPolicy
+{
+    private (KestrelServerOptions Kestrel, ApiLimits Limits)? _server;
+    private bool _isListening;
+
+    public override int Order => 0;
+
+    /// <summary>Records that the API has a port.</summary>
+    public void RegisterServer(KestrelServerOptions kestrel, ApiLimits limits) => _server = (kestrel, limits);
+
+    // Runs after the host has collected the addresses, and before Kestrel binds.
+    public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app =>
+    {
+        IServerAddressesFeature? urls = app.ServerFeatures.Get<IServerAddressesFeature>();
+        if (_server is var (kestrel, limits) && urls is not { PreferHostingUrls: true, Addresses.Count: > 0 }
+            && GetPortsIfApiOnly(kestrel) is { } ports)
+        {
+            foreach (BindingAddress url in (urls?.Addresses ?? []).Select(BindingAddress.Parse).Where(
+                url => !ports.Any(port => MatchesPort(url, port))))
+                Listen(kestrel, url);
+            urls?.Addresses.Clear();
+            if (!_isListening)
+                limits.RelaxServerLimits(kestrel.Limits);
+        }
+        next(app);
+    };
+
+    public bool AppliesToEndpoints(IReadOnlyList<Endpoint> endpoints) => _isListening && endpoints.Any(IsApiEndpoint);
+
+    public Task ApplyAsync(HttpContext httpContext, CandidateSet candidates)
+    {
+        for (int index = 0; index < candidates.Count && httpContext.Features.Get<ApplicationUrlIsolationPolicy>() is not null; index++)
+        {
+            if (candidates.IsValidCandidate(index) && IsApiEndpoint(candidates[index].Endpoint))
+                candidates.SetValidity(index, false);
+        }
+        return Task.CompletedTask;
+    }
+
+    private static bool IsApiEndpoint(Endpoint endpoint) => endpoint.Metadata.GetMetadata<ApplicationUrlIsolationPolicy>() is not null;
+
+    // Returns null if the application configures endpoints of its own, because Kestrel would then ignore --urls anyway.
+    private static EndPoint[]? GetPortsIfApiOnly(KestrelServerOptions kestrel)
+    {
+        if (kestrel.ConfigurationLoader?.Configuration.GetSection("Endpoints").GetChildren().Any() == true)
+            return null;
+        try
+        {
+            EndPoint[] all = [.. EndpointsInCode(kestrel).Select(listen => listen.EndPoint)];
+            return all.All(endPoint => endPoint is SharedPortEndPoint)
+                ? [.. all.Select(endPoint => ((SharedPortEndPoint)endPoint).Port.Address)]
+                : null;
+        }
+        catch (MissingMemberException)
+        {
+            return null;        // A later Kestrel may lack the member. It then warns that it ignores the addresses.
+        }
+    }
+
+    // Kestrel has no public API that lists the endpoints configured in code.
+    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_CodeBackedListenOptions")]
+    private static extern List<ListenOptions> EndpointsInCode(KestrelServerOptions kestrel);
+
+    private static bool MatchesPort(BindingAddress url, EndPoint port) => url.IsUnixPipe
+        ? port is UnixDomainSocketEndPoint socket && socket.ToString() == url.UnixPipePath
+        : url.Port != 0 && port is IPEndPoint address && address.Port == url.Port;
+
+    // Interprets the URL as Kestrel does.
+    private void Listen(KestrelServerOptions kestrel, BindingAddress url)
+    {
+        bool isSecure = url.Scheme.Equals(Uri.UriSchemeHttps, StringComparison.OrdinalIgnoreCase);
+        if (url.PathBase.Length > 0 || !(isSecure || url.Scheme.Equals(Uri.UriSchemeHttp, StringComparison.OrdinalIgnoreCase)))
+        {
+            throw new InvalidOperationException(
+                $"The application cannot listen at {url}: an address must begin with http or https, and must have no path.");
+        }
+        void TagConnections(ListenOptions listen)
+        {
+            listen.Use(next => connection =>
+            {
+                connection.Features.Set(this);
+                return next(connection);
+            });
+            if (isSecure && !KestrelTlsDetector.IsTlsEnabled(listen))
+                listen.UseHttps();
+        }
+        _isListening = true;
+        if (url.IsUnixPipe)
+            kestrel.ListenUnixSocket(url.UnixPipePath, TagConnections);
+        else if (url.IsNamedPipe)
+            kestrel.ListenNamedPipe(url.NamedPipeName, TagConnections);
+        else if ($".{url.Host}".EndsWith(".localhost", StringComparison.OrdinalIgnoreCase))
+            kestrel.ListenLocalhost(url.Port, TagConnections);
+        else if (IPAddress.TryParse(url.Host, out IPAddress? address))
+            kestrel.Listen(address, url.Port, TagConnections);
+        else
+            kestrel.ListenAnyIP(url.Port, TagConnections);
+    }
+}

@@ -1,0 +1,101 @@
+using System.Buffers.Binary;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>
+/// Repairs the <c>:authority</c> header of etcd 3.4 clients. They send a URL (<c>http://10.0.0.1:2379</c>) instead of a host name, which HTTP/2
+/// servers reject. The repair preserves the header's length, both compressed and uncompressed, so that the HPACK tables of both sides stay in sync.
+/// </summary>
+internal static class AuthorityHeaderRewriter
+{
+    private const int AuthorityIndex = 1;
+
+    // The Huffman codes (RFC 7541, appendix B) of "http://" and "https://", and of their equally long replacements "httpx--" and "httpsx--".
+    private const int HttpCodeBitCount = 41;
+    private const int HttpsCodeBitCount = 46;
+    private const ulong HttpHuffmanCode = 0b100111_01001_01001_101011_1011100_011000_011000;
+    private const ulong HttpReplacementCode = 0b100111_01001_01001_101011_1111001_010110_010110;
+    private const ulong HttpsHuffmanCode = 0b100111_01001_01001_101011_01000_1011100_011000_011000;
+    private const ulong HttpsReplacementCode = 0b100111_01001_01001_101011_01000_1111001_010110_010110;
+
+    /// <summary>Repairs the host in a header block. Returns false if it needs no repair, or if the block is malformed.</summary>
+    public static bool TryRepair(Span<byte> block)
+    {
+        int offset = 0;
+        while (offset < block.Length)
+        {
+            byte kind = block[offset];
+            if (kind >= 0x80)
+            {
+                if (ReadNumber(block, ref offset, 7) < 0)
+                    return false;
+                continue;
+            }
+            if (kind is >= 0x20 and < 0x40)
+            {
+                if (ReadNumber(block, ref offset, 5) < 0)
+                    return false;
+                continue;
+            }
+            int nameIndex = ReadNumber(block, ref offset, kind >= 0x40 ? 6 : 4);
+            if (nameIndex < 0 || (nameIndex == 0 && ReadText(block, ref offset, out _).IsEmpty))
+                return false;
+            Span<byte> value = ReadText(block, ref offset, out bool isCompressed);
+            if (nameIndex == AuthorityIndex)
+                return isCompressed ? RepairCompressed(value) : RepairPlain(value);
+        }
+        return false;
+    }
+
+    private static bool RepairPlain(Span<byte> host)
+    {
+        int end = host.StartsWith("http://"u8) ? 4 : host.StartsWith("https://"u8) ? 5 : 0;
+        if (end == 0)
+            return false;
+        "x--"u8.CopyTo(host[end..]);
+        return true;
+    }
+
+    private static bool RepairCompressed(Span<byte> host)
+    {
+        if (host.Length < sizeof(ulong))
+            return false;
+        ulong beginning = BinaryPrimitives.ReadUInt64BigEndian(host);
+        ulong xorMask = (beginning >> (64 - HttpCodeBitCount)) == HttpHuffmanCode ? (HttpHuffmanCode ^ HttpReplacementCode) << (64 - HttpCodeBitCount)
+            : (beginning >> (64 - HttpsCodeBitCount)) == HttpsHuffmanCode ? (HttpsHuffmanCode ^ HttpsReplacementCode) << (64 - HttpsCodeBitCount) : 0;
+        BinaryPrimitives.WriteUInt64BigEndian(host, beginning ^ xorMask);
+        return xorMask != 0;
+    }
+
+    private static Span<byte> ReadText(Span<byte> block, ref int offset, out bool isCompressed)
+    {
+        isCompressed = offset < block.Length && block[offset] >= 0x80;
+        int length = ReadNumber(block, ref offset, 7);
+        if (length < 0 || length > block.Length - offset)
+        {
+            offset = block.Length;
+            return [];
+        }
+        offset += length;
+        return block.Slice(offset - length, length);
+    }
+
+    // Reads an HPACK integer (RFC 7541, section 5.1). Returns -1 if it is truncated or too large for a header.
+    private static int ReadNumber(ReadOnlySpan<byte> block, ref int offset, int prefixBits)
+    {
+        if (offset >= block.Length)
+            return -1;
+        int prefixMax = (1 << prefixBits) - 1;
+        int number = block[offset++] & prefixMax;
+        if (number < prefixMax)
+            return number;
+        for (int shift = 0; shift <= 14 && offset < block.Length; shift += 7)
+        {
+            byte next = block[offset++];
+            number += (next & 0x7F) << shift;
+            if (next < 0x80)
+                return number;
+        }
+        return -1;
+    }
+}

@@ -1,0 +1,131 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Runtime.InteropServices;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>
+/// Applies <see cref="AuthorityHeaderRewriter"/> to an HTTP/2 connection's input. If the first request has a valid host, all later input passes
+/// through unchanged.
+/// </summary>
+internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeReader
+{
+    private const int FrameHeaderBytes = 9;
+    private const byte HeadersFrame = 1;
+    private const byte PaddedFlag = 0x08;
+    private const byte PriorityFlag = 0x20;
+
+    private bool _isPassThrough;
+    private bool _isPrefaceRead;
+    private bool _isRepairing;
+    private ReadOnlySequence<byte> _returnedBuffer;
+
+    // The number of bytes, from the start of the buffer, that were inspected and may be passed on. It exceeds the buffer's length while the rest of a
+    // frame other than HEADERS is still arriving.
+    private long _inspectedBytes;
+
+    private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
+
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            ReadResult read = await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
+            if (TryForward(read, out ReadResult forwarded))
+                return forwarded;
+        }
+    }
+
+    public override bool TryRead(out ReadResult result)
+    {
+        while (inner.TryRead(out ReadResult read))
+        {
+            if (TryForward(read, out result))
+                return true;
+        }
+        result = default;
+        return false;
+    }
+
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        if (!_isPassThrough)
+            _inspectedBytes -= _returnedBuffer.Slice(0, consumed).Length;
+        inner.AdvanceTo(consumed, examined);
+    }
+
+    public override void CancelPendingRead() => inner.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => inner.Complete(exception);
+
+    public override ValueTask CompleteAsync(Exception? exception = null) => inner.CompleteAsync(exception);
+
+    // Returns false if nothing can be passed on yet. The buffer has then been returned to the inner reader.
+    private bool TryForward(ReadResult read, out ReadResult forwarded)
+    {
+        forwarded = read;
+        if (_isPassThrough)
+            return true;
+        InspectFrames(read.Buffer);
+        if (_isPassThrough || read.IsCompleted || read.IsCanceled)
+        {
+            _returnedBuffer = read.Buffer;
+            return true;
+        }
+        _returnedBuffer = read.Buffer.Slice(0, Math.Min(_inspectedBytes, read.Buffer.Length));
+        forwarded = new ReadResult(_returnedBuffer, read.IsCanceled, read.IsCompleted);
+        if (!_returnedBuffer.IsEmpty)
+            return true;
+        inner.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+        return false;
+    }
+
+    private void InspectFrames(ReadOnlySequence<byte> buffer)
+    {
+        if (!_isPrefaceRead)
+        {
+            if (buffer.Length < Preface.Length)
+                return;
+            _isPrefaceRead = true;
+            _isPassThrough = !buffer.Slice(0, Preface.Length).ToArray().AsSpan().SequenceEqual(Preface);
+            _inspectedBytes = Preface.Length;
+        }
+        Span<byte> header = stackalloc byte[FrameHeaderBytes];
+        while (!_isPassThrough && buffer.Length - _inspectedBytes >= FrameHeaderBytes)
+        {
+            buffer.Slice(_inspectedBytes, FrameHeaderBytes).CopyTo(header);
+            int length = (header[0] << 16) | (header[1] << 8) | header[2];
+            if (header[3] == HeadersFrame)
+            {
+                // Hold back a HEADERS frame until it is complete.
+                if (buffer.Length - _inspectedBytes - FrameHeaderBytes < length)
+                    return;
+                // Keep repairing after the first request. Later requests refer to its host by index, but send the host again once HPACK has evicted
+                // it.
+                _isRepairing |= TryRepair(buffer.Slice(_inspectedBytes + FrameHeaderBytes, length), header[4]);
+                _isPassThrough = !_isRepairing;
+            }
+            _inspectedBytes += FrameHeaderBytes + length;
+        }
+    }
+
+    private static bool TryRepair(ReadOnlySequence<byte> frame, byte flags)
+    {
+        int start = ((flags & PaddedFlag) != 0 ? 1 : 0) + ((flags & PriorityFlag) != 0 ? 5 : 0);
+        if (start > frame.Length)
+            return false;
+        byte[] block = frame.Slice(start).ToArray();
+        if (!AuthorityHeaderRewriter.TryRepair(block))
+            return false;
+        // Writing in place is safe: only this connection uses the buffers, and nothing else has read them yet.
+        int offset = 0;
+        foreach (ReadOnlyMemory<byte> part in frame.Slice(start))
+        {
+            block.AsSpan(offset, part.Length).CopyTo(MemoryMarshal.AsMemory(part).Span);
+            offset += part.Length;
+        }
+        return true;
+    }
+}

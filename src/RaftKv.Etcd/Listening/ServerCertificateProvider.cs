@@ -1,0 +1,171 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Logging;
+using RaftKv.Node;
+using RaftKv.Node.Transport;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>
+/// The server's certificate and the CAs that it trusts for clients. The files are checked for changes on each connection, and periodically
+/// while clients with certificates are connected. If they cannot be read, as during a replacement, the previous certificates stay in use.
+/// </summary>
+internal sealed class ServerCertificateProvider
+{
+    private readonly EtcdTls _files;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly Lock _lock = new();
+    private readonly CertificateMonitor _monitor = new();
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) _current;
+    private string _fingerprint;
+    private string? _lastReloadError;
+    private string? _lastCheckError;
+    private ITimer? _timer;
+    private int _monitoredCount;
+
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    /// <exception cref="CryptographicException">A file has the wrong content, or the certificate and the key do not match.</exception>
+    public ServerCertificateProvider(EtcdTls files, TimeProvider time, ILogger logger)
+    {
+        (_files, _time, _logger) = (files, time, logger);
+        SecretFileValidator.RequireExists("The certificate file", files.CertificateFile);
+        SecretFileValidator.RequireExists("The key file", files.KeyFile);
+        if (files.TrustedRootsFile is { } roots)
+            SecretFileValidator.RequireExists("The file of trusted roots", roots);
+        _fingerprint = FingerprintFiles();
+        _current = Read();
+    }
+
+    /// <summary>
+    /// Returns the TLS options for a connection. <see cref="CertificateRejectionResponder.CreateMiddleware"/> must run next, because the validation
+    /// callback only records a rejection.
+    /// </summary>
+    [SuppressMessage("Security", "CA5359", Justification = "The callback keeps its verdict, and CertificateRefusal goes by it.")]
+    public SslServerAuthenticationOptions GetTlsOptions(ConnectionContext connection)
+    {
+        (SslStreamCertificateContext serverCertificate, X509ChainPolicy? trust) = GetOrReload();
+        SslServerAuthenticationOptions options = new()
+        {
+            ServerCertificateContext = serverCertificate,
+            ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
+            EnabledSslProtocols = _files.Policy.Protocols,
+            CipherSuitesPolicy = _files.Policy.CipherSuites,
+        };
+        if (trust is null)
+            return options;
+        // Disable session resumption, because the certificate may have been revoked since the client's last session.
+        (options.ClientCertificateRequired, options.CertificateChainPolicy, options.AllowTlsResume) = (true, trust, false);
+        CertificateRejectionResponder rejection = new() { Reason = "its certificate was not examined" };
+        connection.Features.Set(rejection);
+        options.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
+        {
+            rejection.Reason = CertificateUtilities.FindTrustError(certificate, chain, errors)
+                ?? _files.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
+            if (rejection.Reason is { } refusal)
+                ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, refusal);
+            else
+                connection.Features.Set(new CertificateMonitor.VerifiedChain(chain!, wasDialed: false, needsAnchor: true));
+            return true;
+        };
+        return options;
+    }
+
+    /// <summary>The connection middleware that closes a connection once its certificate is no longer trusted. Install it after TLS.</summary>
+    public ConnectionDelegate CreateMonitorMiddleware(ConnectionDelegate next) => connection =>
+        connection.Features.Get<CertificateMonitor.VerifiedChain>() is { } verifiedChain
+            ? MonitorAsync(connection, verifiedChain, next)
+            : next(connection);
+
+    private async Task MonitorAsync(ConnectionContext connection, CertificateMonitor.VerifiedChain verifiedChain, ConnectionDelegate next)
+    {
+        _monitor.Add(verifiedChain, reason =>
+        {
+            ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, reason);
+            connection.Abort(new ConnectionAbortedException(reason));
+        });
+        AdjustMonitoredCount(1);
+        try
+        {
+            await next(connection).ConfigureAwait(false);
+        }
+        finally
+        {
+            _monitor.Remove(verifiedChain);
+            AdjustMonitoredCount(-1);
+        }
+    }
+
+    // The timer exists only while connections are open, so it ends with the server.
+    private void AdjustMonitoredCount(int change)
+    {
+        lock (_lock)
+        {
+            _monitoredCount += change;
+            if (_monitoredCount > 0)
+            {
+                _timer ??= _time.CreateTimer(_ => CheckConnections(), null, CertificateMonitor.Interval, CertificateMonitor.Interval);
+                return;
+            }
+            _timer?.Dispose();
+            _timer = null;
+        }
+    }
+
+    [SuppressMessage("Design", "CA1031", Justification = "An exception in a timer's callback would end the host's process.")]
+    private void CheckConnections()
+    {
+        try
+        {
+            X509Certificate2Collection trusted = GetOrReload().Trust!.CustomTrustStore;
+            _monitor.CloseUntrustedConnections(trusted, trusted, _files.Policy);
+            _lastCheckError = null;
+        }
+        catch (Exception e)
+        {
+            if (_lastCheckError != e.Message)
+                ApiLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
+            _lastCheckError = e.Message;
+        }
+    }
+
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) GetOrReload()
+    {
+        lock (_lock)
+        {
+            try
+            {
+                string fingerprint = FingerprintFiles();
+                if (fingerprint != _fingerprint)
+                {
+                    (_current, _fingerprint) = (Read(), fingerprint);
+                    string summary = CertificateUtilities.Summarize(_current.Own.TargetCertificate, _current.Trust?.CustomTrustStore);
+                    NodeLog.CertificatesReloaded(_logger, _files.CertificateFile, summary);
+                }
+                _lastReloadError = null;
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
+            {
+                if (_lastReloadError != e.Message)
+                    ApiLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
+                _lastReloadError = e.Message;
+            }
+            return _current;
+        }
+    }
+
+    private string FingerprintFiles() => CertificateUtilities.HashFiles(_files.CertificateFile, _files.KeyFile, _files.TrustedRootsFile);
+
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) Read()
+    {
+        (X509Certificate2 serverCertificate, X509Certificate2Collection intermediates) = CertificateUtilities.ReadWithKey(
+            _files.CertificateFile, _files.KeyFile);
+        if (serverCertificate.NotAfter < _time.GetUtcNow())
+            ApiLog.CertificateExpired(_logger, _files.CertificateFile, serverCertificate.NotAfter.ToUniversalTime());
+        return (SslStreamCertificateContext.Create(serverCertificate, intermediates, offline: true),
+            _files.TrustedRootsFile is { } roots ? CertificateUtilities.CreateTrustPolicy(CertificateUtilities.ReadRoots(roots)) : null);
+    }
+}

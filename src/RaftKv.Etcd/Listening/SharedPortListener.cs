@@ -1,0 +1,98 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Net;
+using System.Threading.Channels;
+using Microsoft.AspNetCore.Connections;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>Accepts the connections of one port, and routes each to a protocol based on its first bytes.</summary>
+internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit)
+{
+    // The first byte of a TLS handshake.
+    private const byte TlsHandshakeByte = 0x16;
+
+    // Kestrel's default keep-alive timeout.
+    private static readonly TimeSpan FirstBytesTimeout = TimeSpan.FromSeconds(130);
+
+    private readonly Dictionary<PortProtocol, ProtocolListener> _protocols = [];
+    private IConnectionListener? _listener;
+    private Task _acceptLoop = Task.CompletedTask;
+
+    public EndPoint Address => _listener?.EndPoint ?? address;
+
+    private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0"u8;
+
+    public bool Serves(PortProtocol protocol) => _protocols.ContainsKey(protocol);
+
+    /// <summary>Adds a protocol. Call it before the port is bound.</summary>
+    public void Add(PortProtocol protocol) => _protocols.Add(protocol, new ProtocolListener(this));
+
+    /// <summary>Binds the port, unless that was done for another of its protocols.</summary>
+    public async ValueTask<IConnectionListener> BindAsync(
+        IConnectionListenerFactory sockets, PortProtocol protocol, CancellationToken cancellationToken)
+    {
+        if (_listener is null)
+        {
+            _listener = await sockets.BindAsync(address, cancellationToken).ConfigureAwait(false);
+            _acceptLoop = AcceptAsync(_listener);
+        }
+        return _protocols[protocol];
+    }
+
+    public async ValueTask UnbindAsync(CancellationToken cancellationToken)
+    {
+        await _listener!.UnbindAsync(cancellationToken).ConfigureAwait(false);
+        await _acceptLoop.ConfigureAwait(false);
+    }
+
+    public ValueTask DisposeAsync() => _listener!.DisposeAsync();
+
+    private async Task AcceptAsync(IConnectionListener listener)
+    {
+        while (await listener.AcceptAsync().ConfigureAwait(false) is { } connection)
+        {
+            ConnectionContext? evicted = limit.Admit(connection, this);
+            _ = RouteAsync(connection);
+            // This closes the socket immediately. The connection's RouteAsync then disposes of it.
+            evicted?.Abort();
+        }
+        foreach (ProtocolListener protocol in _protocols.Values)
+            protocol.Complete();
+    }
+
+    // Runs concurrently with the accept loop, so a client that sends nothing blocks no other client.
+    private async Task RouteAsync(ConnectionContext connection)
+    {
+        try
+        {
+            using CancellationTokenSource timeout = new(FirstBytesTimeout, TimeProvider.System);
+            PortProtocol protocol = await ReadProtocolAsync(connection.Transport.Input, timeout.Token).ConfigureAwait(false);
+            limit.MarkActive(connection);
+            // If the port does not serve the client's protocol, another protocol's handler rejects the client.
+            ProtocolListener listener = _protocols.GetValueOrDefault(protocol)
+                ?? _protocols[protocol == PortProtocol.Tls ? PortProtocol.Http1 : PortProtocol.Tls];
+            await listener.EnqueueAsync(connection, timeout.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is OperationCanceledException or IOException or ChannelClosedException)
+        {
+            connection.Abort();
+            await connection.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    // Peeks at the first bytes without consuming them.
+    private static async ValueTask<PortProtocol> ReadProtocolAsync(PipeReader input, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            ReadResult read = await input.ReadAsync(cancellationToken).ConfigureAwait(false);
+            ReadOnlySequence<byte> buffer = read.Buffer;
+            byte[] first = buffer.Slice(0, Math.Min(buffer.Length, Preface.Length)).ToArray();
+            bool isDecided = !Preface.StartsWith(first) || first.Length == Preface.Length || read.IsCompleted;
+            input.AdvanceTo(buffer.Start, isDecided ? buffer.Start : buffer.End);
+            if (isDecided)
+                return first is [TlsHandshakeByte, ..] ? PortProtocol.Tls : Preface.SequenceEqual(first) ? PortProtocol.Http2 : PortProtocol.Http1;
+        }
+    }
+}

@@ -1,0 +1,91 @@
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Users;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Etcd.Members;
+
+/// <summary>Publishes this member's name and client URLs to the cluster at startup. Serving waits up to 2 s for the publication.</summary>
+internal sealed class MemberStartupService(
+    KeyValueStore store, MemberRegistry members, AuthStore authStore, IOptions<EtcdApiOptions> options, TimeProvider time) : BackgroundService
+{
+    private static readonly TimeSpan PublishWaitMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetryDelayMin = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan RetryDelayMax = TimeSpan.FromMilliseconds(500);
+
+    private readonly TaskCompletionSource _servingStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Completes when calls are served; is canceled when the member stops before that.</summary>
+    public Task ServingStarted => _servingStarted.Task;
+
+    /// <summary>
+    /// Whether calls must wait for <see cref="ServingStarted"/>. Without <c>WaitsForCluster</c> calls never wait, because the ports open only after
+    /// startup.
+    /// </summary>
+    public bool BlocksCalls => options.Value.WaitsForCluster && !ServingStarted.IsCompletedSuccessfully;
+
+    public override async Task StartAsync(CancellationToken cancellationToken)
+    {
+        await base.StartAsync(cancellationToken).ConfigureAwait(false);
+        if (!options.Value.WaitsForCluster)
+            await Task.WhenAny(ServingStarted).WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Cancels <see cref="ServingStarted"/> when the server stops, which releases the waiting calls.</summary>
+    public void CancelServing() => _servingStarted.TrySetCanceled();
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        TraceSuppressor.Suppress();
+        try
+        {
+            // Until it has caught up, a new member does not know whether authentication is enabled.
+            if (options.Value.WaitsForCluster && !await RetryAsync(CatchUpAsync, stoppingToken).ConfigureAwait(false))
+                return;
+            Task publishing = RetryAsync(PublishAsync, stoppingToken);
+            // After the timeout, publishing continues in the background. It may need members that have not started yet.
+            await publishing.WaitAsync(PublishWaitMax, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _servingStarted.TrySetResult();
+            await publishing.ConfigureAwait(false);
+        }
+        finally
+        {
+            CancelServing();
+        }
+    }
+
+    private async Task CatchUpAsync(CancellationToken cancellationToken)
+    {
+        await store.WaitForLeaderAsync(cancellationToken).ConfigureAwait(false);
+        await store.ReadBarrierAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    private async Task PublishAsync(CancellationToken cancellationToken)
+    {
+        await members.PublishAsync(cancellationToken).ConfigureAwait(false);
+        await authStore.EnsureSecretAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    // Retries a step, because a new cluster accepts records only shortly after its first election. Returns false if the member has stopped.
+    private async Task<bool> RetryAsync(Func<CancellationToken, Task> step, CancellationToken stoppingToken)
+    {
+        for (Backoff backoff = new(RetryDelayMin, RetryDelayMax); !stoppingToken.IsCancellationRequested;)
+        {
+            try
+            {
+                await step(stoppingToken).ConfigureAwait(false);
+                return true;
+            }
+            catch (RaftKvException e) when (e.Error is not (RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed))
+            {
+                await Task.Delay(backoff.Next(), time, stoppingToken).ConfigureAwait(false);
+            }
+            catch (Exception e) when (e is RaftKvException or ObjectDisposedException)
+            {
+                break;
+            }
+        }
+        return false;
+    }
+}

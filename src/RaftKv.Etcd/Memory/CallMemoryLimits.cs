@@ -1,0 +1,21 @@
+using Microsoft.AspNetCore.Http;
+using RaftKv.Etcd.Gateway;
+
+namespace RaftKv.Etcd.Memory;
+
+/// <summary>The memory rules that requests and responses share.</summary>
+internal static class CallMemoryLimits
+{
+    /// <summary>A message up to this size fits in the connection's existing buffers, so it needs no reservation.</summary>
+    public const int SmallMessageBytesMax = 16 * 1024;
+
+    private static readonly TimeSpan WaitTimeoutMax = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// How long a call waits for memory. This is shorter than the client's timeout, so that the client learns that the request did not run.
+    /// </summary>
+    public static TimeSpan WaitTimeout(HttpContext http) => WaitTimeout(GatewayCallContext.ParseTimeout(http.Request.Headers));
+
+    /// <inheritdoc cref="WaitTimeout(HttpContext)"/>
+    public static TimeSpan WaitTimeout(TimeSpan? timeout) => timeout * 0.75 is { } limit && limit < WaitTimeoutMax ? limit : WaitTimeoutMax;
+}

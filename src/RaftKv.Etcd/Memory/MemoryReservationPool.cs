@@ -1,0 +1,145 @@
+using RaftKv.Etcd.Errors;
+
+namespace RaftKv.Etcd.Memory;
+
+/// <summary>A memory budget that calls wait for in FIFO order. Thread-safe.</summary>
+/// <remarks>
+/// A reservation larger than the pool is granted when the pool is unused. While a call waits, the pool aborts calls whose clients have stopped
+/// sending or reading. Otherwise a few such clients could block all others forever. To avoid deadlock, never wait for a pool while holding a
+/// reservation from it.
+/// </remarks>
+/// <param name="bytesMax">The size of the pool.</param>
+/// <param name="waitersMax">The maximum number of waiting calls.</param>
+/// <param name="time">The clock.</param>
+internal sealed class MemoryReservationPool(long bytesMax, int waitersMax, TimeProvider time)
+{
+    // A client counts as stalled after StallTimeoutMin, plus one second for each ClientBytesPerSecondMin that it has reserved.
+    private const int ClientBytesPerSecondMin = 4 * 1024 * 1024;
+    private static readonly TimeSpan StallTimeoutMin = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan StallCheckInterval = TimeSpan.FromMilliseconds(200);
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<MemoryReservation> _reservations = [];
+    private readonly LinkedList<Waiter> _waiting = new();
+    private long _used;
+
+    public long BytesMax => bytesMax;
+
+    public long BytesUsed => Volatile.Read(ref _used);
+
+    /// <summary>Reserves memory without waiting. Returns null if there is not enough, or if other calls are waiting.</summary>
+    public MemoryReservation? TryReserve(long bytes)
+    {
+        lock (_lock)
+            return _waiting.Count == 0 && Fits(bytes) ? Add(bytes) : null;
+    }
+
+    /// <summary>Accounts for memory that is already allocated, even if that exceeds the pool's size.</summary>
+    public MemoryReservation ForceReserve(long bytes)
+    {
+        lock (_lock)
+            return Add(bytes);
+    }
+
+    /// <summary>Waits for memory and reserves it.</summary>
+    /// <exception cref="Grpc.Core.RpcException">Too many calls are waiting, or the wait timed out.</exception>
+    public async ValueTask<MemoryReservation> ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken) =>
+        await TryReserveAsync(bytes, timeout, cancellationToken).ConfigureAwait(false) ?? throw EtcdErrorStatus.NoMemory.ToException();
+
+    /// <summary>Waits for memory and reserves it. Returns null if too many calls are waiting, or if the wait times out.</summary>
+    public async ValueTask<MemoryReservation?> TryReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        LinkedListNode<Waiter> waiter;
+        lock (_lock)
+        {
+            if (TryReserve(bytes) is { } immediate)
+                return immediate;
+            if (_waiting.Count >= waitersMax)
+                return null;
+            waiter = _waiting.AddLast(new Waiter(bytes));
+        }
+        Task<MemoryReservation> granted = waiter.Value.Task;
+        for (long start = time.GetTimestamp(); ;)
+        {
+            await ((Task)granted).WaitAsync(StallCheckInterval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            lock (_lock)
+            {
+                if (waiter == _waiting.First)
+                    AbortStalled();
+                // An aborted call may release its memory synchronously, which grants this waiter.
+                if (waiter.List is null)
+                    break;
+                if (!cancellationToken.IsCancellationRequested && time.GetElapsedTime(start) < timeout)
+                    continue;
+                _waiting.Remove(waiter);
+                GrantWaiters();
+            }
+            cancellationToken.ThrowIfCancellationRequested();
+            return null;
+        }
+        return await granted.ConfigureAwait(false);
+    }
+
+    public void SetStallHandler(MemoryReservation reservation, Action? abort)
+    {
+        lock (_lock)
+            reservation.ClientWait = abort is null ? null : (time.GetTimestamp(), abort);
+    }
+
+    public void Resize(MemoryReservation reservation, long bytes)
+    {
+        lock (_lock)
+        {
+            (_used, reservation.Bytes) = (_used + bytes - reservation.Bytes, bytes);
+            GrantWaiters();
+        }
+    }
+
+    public void Release(MemoryReservation reservation)
+    {
+        lock (_lock)
+        {
+            if (_reservations.Remove(reservation))
+                Resize(reservation, 0);
+        }
+    }
+
+    private bool Fits(long bytes) => _used == 0 || _used + bytes <= bytesMax;
+
+    private MemoryReservation Add(long bytes)
+    {
+        MemoryReservation reservation = new(this, bytes);
+        _reservations.Add(reservation);
+        _used += bytes;
+        return reservation;
+    }
+
+    private void GrantWaiters()
+    {
+        while (_waiting.First?.Value is { } first && Fits(first.Bytes))
+        {
+            _waiting.RemoveFirst();
+            first.SetResult(Add(first.Bytes));
+        }
+    }
+
+    // Must run under the lock. After a call ends, Kestrel reuses its context, so a late abort could hit another call.
+    private void AbortStalled()
+    {
+        foreach (MemoryReservation reservation in _reservations.Where(HasStalled).ToArray())
+        {
+            Action? abort = _reservations.Contains(reservation) ? reservation.ClientWait?.Abort : null;
+            reservation.ClientWait = null;
+            abort?.Invoke();
+        }
+    }
+
+    private bool HasStalled(MemoryReservation reservation) =>
+        reservation.ClientWait is { } stall
+            && time.GetElapsedTime(stall.Since) > StallTimeoutMin + TimeSpan.FromSeconds((double)reservation.Bytes / ClientBytesPerSecondMin);
+
+    private sealed class Waiter(long bytes) : TaskCompletionSource<MemoryReservation>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public long Bytes => bytes;
+    }
+}

@@ -1,0 +1,217 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.IO.Pipelines;
+using Grpc.Core;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
+
+namespace RaftKv.Etcd.Memory;
+
+/// <summary>
+/// Makes a KV request wait for memory before its body is read. Flow control holds the client back in the meantime. Lease renewals and probes never
+/// wait here.
+/// </summary>
+/// <remarks>
+/// Small requests bypass the queue until their own budget is used up. Small reads and small writes have separate budgets, because writes wait for the
+/// disk.
+/// </remarks>
+internal sealed class RequestMemoryLimiter
+{
+    private const int GrpcHeaderBytes = 5;
+
+    // A request takes four times its size in memory: in the connection's buffers, as a message, as a command, and as garbage. JSON adds several
+    // UTF-16 copies.
+    private const int GrpcMemoryFactor = 4;
+    private const int JsonMemoryFactor = 12;
+
+    // The fixed overhead of a call in Kestrel, gRPC and the store.
+    private const int CallOverheadBytes = 8 * 1024;
+
+    // An extra cost factor. The requests that three members admit must together fit in the leader's memory for unwritten entries. Otherwise writes
+    // are resent and the log is read back from disk, which lowers throughput. This factor applies only to the first 64 KiB of a request, so that
+    // several large requests can still be in flight.
+    private const int LeaderMemoryFactor = 8;
+
+    private const int WindowBytesMin = 64 * 1024;
+    private const int DefaultWindowBytes = 768 * 1024;
+
+    private static readonly string RefusalCode = EtcdErrorStatus.NoMemory.StatusCode.ToString("D");
+
+    private readonly TimeProvider _time;
+    private readonly int _requestBytesMax;
+    private readonly int _waitersMax;
+    private readonly NonBlockingMemoryBudget _smallReadBudget;
+    private readonly NonBlockingMemoryBudget _smallWriteBudget;
+
+    public RequestMemoryLimiter(KeyValueStore store, IOptions<EtcdApiOptions> options, TimeProvider time)
+    {
+        long bytes = store.Memory.RequestBytes;
+        _time = time;
+        _requestBytesMax = options.Value.RequestBytesMax;
+        WindowBytes = (int)Math.Clamp(bytes / 512, WindowBytesMin, DefaultWindowBytes);
+        _waitersMax = (int)Math.Min(1024, bytes / WindowBytes);
+        Pool = new MemoryReservationPool(bytes, _waitersMax, time);
+        (_smallReadBudget, _smallWriteBudget) = (new NonBlockingMemoryBudget(bytes / 2), new NonBlockingMemoryBudget(bytes / 2));
+    }
+
+    public MemoryReservationPool Pool { get; }
+
+    /// <summary>The flow control window: how much of a request a client may send before the server reads it.</summary>
+    public int WindowBytes { get; }
+
+    /// <summary>Records that a call's request has arrived completely, so its client no longer counts as stalled.</summary>
+    public static void MarkReceived(ServerCallContext context) => context.ResolveHttpContext().Features.Get<MemoryReservation>()?.EndClientWait();
+
+    /// <summary>Sets the flow control of HTTP/2.</summary>
+    public void ApplyLimits(Http2Limits limits)
+    {
+        limits.InitialStreamWindowSize = Math.Min(limits.InitialStreamWindowSize, WindowBytes);
+        // Waiting streams must not use up the connection's window, or they would block the admitted ones. The factor 2 is needed because Kestrel
+        // refills the window only when half of it is used.
+        limits.InitialConnectionWindowSize = Math.Max(limits.InitialConnectionWindowSize, 2 * (_waitersMax + 16) * WindowBytes);
+    }
+
+    /// <summary>Limits the read-ahead of a connection, which provides the backpressure for HTTP/1.1 clients.</summary>
+    public void ApplyLimits(SocketTransportOptions sockets)
+    {
+        if (WindowBytes < DefaultWindowBytes && sockets.MaxReadBufferSize > WindowBytes)
+            sockets.MaxReadBufferSize = WindowBytes;
+    }
+
+    /// <summary>Adds admission control to a gRPC endpoint, if it is a KV method or a session write.</summary>
+    public void AddToEndpoint(EndpointBuilder endpoint)
+    {
+        if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } call }
+            && (path.Contains("etcdserverpb.KV/", StringComparison.Ordinal) || path.EndsWith("raftkvpb.Writes/Write", StringComparison.Ordinal)))
+        {
+            NonBlockingMemoryBudget smallBudget = BudgetFor(path);
+            endpoint.RequestDelegate = http => ServeGrpcAsync(http, call, smallBudget);
+        }
+    }
+
+    /// <summary>Returns the budget for a method's small requests.</summary>
+    public NonBlockingMemoryBudget BudgetFor(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReadBudget : _smallWriteBudget;
+
+    /// <summary>Estimates the memory that a gRPC request of the given size needs.</summary>
+    public long CostOf(long bytes) =>
+        CallOverheadBytes + (GrpcMemoryFactor * Math.Min(bytes, _requestBytesMax)) + (LeaderMemoryFactor * Math.Min(bytes, WindowBytesMin));
+
+    /// <summary>Waits for the memory to read a JSON request.</summary>
+    /// <returns>The reservation, or null for a small request.</returns>
+    /// <exception cref="RpcException">No memory became available in time.</exception>
+    public async ValueTask<MemoryReservation?> AdmitJsonAsync(HttpContext http, CancellationToken cancellationToken)
+    {
+        long bytes = http.Request.ContentLength ?? await PeekLengthAsync(http, JsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
+        if (bytes <= CallMemoryLimits.SmallMessageBytesMax)
+            return null;
+        long cost = JsonMemoryFactor * Math.Min(bytes, 2L * _requestBytesMax);
+        return await TryReserveAsync(http, cost, CallMemoryLimits.WaitTimeout(http), cancellationToken).ConfigureAwait(false)
+            ?? throw EtcdErrorStatus.NoMemory.ToException();
+    }
+
+    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate call, NonBlockingMemoryBudget smallBudget)
+    {
+        MemoryReservation? reservation = null;
+        long cost;
+        using GrpcDeadline deadline = new(http, _time);
+        try
+        {
+            long bytes = await PeekLengthAsync(http, MessageLength, deadline.ReadToken).ConfigureAwait(false) ?? 0;
+            cost = CostOf(bytes);
+            if (bytes > CallMemoryLimits.SmallMessageBytesMax || !smallBudget.TryTake(cost))
+            {
+                reservation = await TryReserveAsync(
+                    http, cost, CallMemoryLimits.WaitTimeout(deadline.Remaining), deadline.CallToken).ConfigureAwait(false);
+                if (reservation is null)
+                {
+                    await RefuseAsync(http, bytes, deadline.ReadToken).ConfigureAwait(false);
+                    return;
+                }
+            }
+        }
+        catch (Exception error) when (error is OperationCanceledException or IOException)
+        {
+            deadline.FailUnreadRequest();
+            return;
+        }
+        try
+        {
+            if (deadline.TryPropagate())
+                await call(http).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (reservation is null)
+                smallBudget.Return(cost);
+            reservation?.Dispose();
+        }
+    }
+
+    // Rejects a call without throwing. Under overload most calls end here, and exceptions would take CPU time from the calls that are served.
+    private async ValueTask RefuseAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
+    {
+        // Drain a body that fits in the window, since the client is sending it anyway. If the response precedes the end of the request, Kestrel keeps
+        // the stream for five seconds, and scans all such streams after each read.
+        PipeReader body = http.Request.BodyReader;
+        for (long remaining = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; remaining >= 0;)
+        {
+            ReadResult read = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
+            remaining = read.IsCompleted || read.IsCanceled ? -1 : remaining - read.Buffer.Length;
+            body.AdvanceTo(read.Buffer.End);
+        }
+        http.Response.ContentType = "application/grpc";
+        http.Response.Headers.GrpcStatus = RefusalCode;
+        http.Response.Headers.GrpcMessage = EtcdErrorStatus.NoMemory.Detail;
+    }
+
+    private async ValueTask<MemoryReservation?> TryReserveAsync(HttpContext http, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        MemoryReservation? reservation = await Pool.TryReserveAsync(bytes, timeout, cancellationToken).ConfigureAwait(false);
+        reservation?.BeginClientWait(http.Abort);
+        http.Features.Set(reservation);
+        return reservation;
+    }
+
+    // Peeks at the body until its length is known. Returns null if the body ends first. A disconnect also ends the wait.
+    private static async ValueTask<long?> PeekLengthAsync(HttpContext http, Func<ReadOnlySequence<byte>, long?> lengthOf, CancellationToken token)
+    {
+        PipeReader body = http.Request.BodyReader;
+        while (true)
+        {
+            ReadResult read = await body.ReadAsync(token).ConfigureAwait(false);
+            long? length = null;
+            try
+            {
+                length = lengthOf(read.Buffer);
+            }
+            finally
+            {
+                // Leave some bytes unexamined, so that the next read returns immediately.
+                long examined = length is null ? read.Buffer.Length : Math.Min(GrpcHeaderBytes, read.Buffer.Length) - 1;
+                body.AdvanceTo(read.Buffer.Start, read.Buffer.GetPosition(examined));
+            }
+            if (length is not null || read.IsCompleted || read.IsCanceled)
+                return length;
+        }
+    }
+
+    // Over a WebSocket the body stays open after the request, so the length comes from the first JSON value.
+    private static long? JsonLength(ReadOnlySequence<byte> body) =>
+        body.Length > CallMemoryLimits.SmallMessageBytesMax ? long.MaxValue : JsonFraming.FindFirstValue(body, isFinalBlock: false)?.Length;
+
+    private static long? MessageLength(ReadOnlySequence<byte> body)
+    {
+        if (body.Length < GrpcHeaderBytes)
+            return null;
+        Span<byte> header = stackalloc byte[GrpcHeaderBytes];
+        body.Slice(0, GrpcHeaderBytes).CopyTo(header);
+        // The size of a compressed message is unknown, so assume the maximum.
+        return header[0] == 0 ? BinaryPrimitives.ReadUInt32BigEndian(header[1..]) : long.MaxValue;
+    }
+}

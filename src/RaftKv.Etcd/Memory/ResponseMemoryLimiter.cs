@@ -1,0 +1,122 @@
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
+using RaftKv.Transactions;
+using RaftKv.Watch;
+
+namespace RaftKv.Etcd.Memory;
+
+/// <summary>Limits the memory of large responses and watch events, from when they are read until the client has received them.</summary>
+/// <remarks>
+/// A response's size is known only after reading it, so a small amount is read without a reservation. If the pool has no room, the result is dropped
+/// and read again later. A waiting call therefore holds no memory.
+/// </remarks>
+internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider time)
+{
+    // A response takes twice its size in memory: as key-value pairs and in the connection's buffers. JSON adds several UTF-16 copies.
+    private const int GrpcMemoryFactor = 2;
+    private const int JsonMemoryFactor = 10;
+
+    private const int PairOverheadBytes = 64;
+    private const long ConcurrentSortBytesMin = 512L * 1024 * 1024;
+
+    private readonly MemoryReservationPool? _sortPool = store.Memory.AnswerBytes < ConcurrentSortBytesMin
+        ? new(store.Memory.AnswerBytes, int.MaxValue, time)
+        : null;
+
+    public MemoryReservationPool Pool { get; } = new(store.Memory.AnswerBytes, waitersMax: int.MaxValue, time);
+
+    /// <summary>How much may be read without a reservation.</summary>
+    public int UnreservedBytesMax => (int)Math.Clamp(Pool.BytesMax / 64, 64 * 1024, 4 * 1024 * 1024);
+
+    /// <summary>Estimates the memory needed to send key-value pairs of the given size.</summary>
+    public static long Cost(ServerCallContext context, long bytes) => bytes * (context is GatewayCallContext ? JsonMemoryFactor : GrpcMemoryFactor);
+
+    public static long EstimateBytes(KeyValue? pair) => pair is null ? 0 : PairOverheadBytes + pair.Key.Length + pair.Value.Length;
+
+    public static long EstimateBytes(IReadOnlyList<KeyValue> pairs) => pairs.Count == 1 ? EstimateBytes(pairs[0]) : pairs.Sum(EstimateBytes);
+
+    public static long EstimateBytes(WatchBatch batch) =>
+        batch.Events.Sum(change =>
+            (change.Current is null ? PairOverheadBytes + change.Key.Length : EstimateBytes(change.Current)) + EstimateBytes(change.Previous));
+
+    /// <summary>Reserves memory for a response until its call ends, without waiting.</summary>
+    /// <returns>False if the pool has no room.</returns>
+    public bool TryReserve(ServerCallContext context, long bytes)
+    {
+        if (bytes <= CallMemoryLimits.SmallMessageBytesMax)
+            return true;
+        if (Pool.TryReserve(Cost(context, bytes)) is not { } reservation)
+            return false;
+        AttachToCall(context, reservation);
+        return true;
+    }
+
+    /// <summary>
+    /// Accounts for a write's response until its call ends. This may exceed the pool's size, because the response cannot be read again.
+    /// </summary>
+    public void ForceReserve(ServerCallContext context, OperationResult result)
+    {
+        if (EstimateBytes(result) is > CallMemoryLimits.SmallMessageBytesMax and long bytes)
+            AttachToCall(context, Pool.ForceReserve(Cost(context, bytes)));
+    }
+
+    /// <summary>Waits for the memory to send key-value pairs of the given size.</summary>
+    /// <exception cref="RpcException">The wait timed out.</exception>
+    public ValueTask<MemoryReservation> ReserveAsync(ServerCallContext context, long bytes) =>
+        Pool.ReserveAsync(Cost(context, bytes), CallMemoryLimits.WaitTimeout(context.ResolveHttpContext()), context.CancellationToken);
+
+    /// <summary>
+    /// If memory is limited, makes snapshots and hashes run one at a time, by reserving all of a second pool that has the size of the response pool.
+    /// Otherwise returns null immediately.
+    /// </summary>
+    /// <exception cref="RpcException">The wait timed out.</exception>
+    public async ValueTask<MemoryReservation?> ReserveSortMemoryAsync(ServerCallContext context) => _sortPool is null
+        ? null
+        : await _sortPool.ReserveAsync(
+            _sortPool.BytesMax, CallMemoryLimits.WaitTimeout(context.ResolveHttpContext()), context.CancellationToken).ConfigureAwait(false);
+
+    /// <summary>Runs a read-only transaction, whose whole response is built in memory.</summary>
+    /// <exception cref="RpcException">No memory became available in time, or the response is larger than the pool.</exception>
+    public async ValueTask<TransactionResult> RunReadTransactionAsync(ServerCallContext context, Transaction transaction, bool serializable)
+    {
+        CancellationToken token = context.CancellationToken;
+        TransactionResult? result = await store.TryReadAsync(transaction, serializable, UnreservedBytesMax, token).ConfigureAwait(false);
+        if (result is not null && TryReserve(context, EstimateBytes(result)))
+            return result;
+        long limit = Pool.BytesMax / Cost(context, 1);
+        long bytes = result is null ? 4L * UnreservedBytesMax : EstimateBytes(result);
+        for (result = null; ; bytes *= 4)
+        {
+            MemoryReservation reservation = await ReserveAsync(context, Math.Min(bytes, limit)).ConfigureAwait(false);
+            context.ResolveHttpContext().Response.RegisterForDispose(reservation);
+            // The first attempt has already passed the read barrier, if one was needed.
+            result = await store.TryReadAsync(transaction, serializable: true, Math.Min(bytes, limit), token).ConfigureAwait(false);
+            reservation.Resize(result is null ? 0 : Cost(context, EstimateBytes(result)));
+            if (result is not null)
+            {
+                reservation.BeginClientWait(context.ResolveHttpContext().Abort);
+                return result;
+            }
+            if (bytes >= limit)
+                throw EtcdErrorStatus.ResponseTooLarge(limit);
+        }
+    }
+
+    private static void AttachToCall(ServerCallContext context, MemoryReservation reservation)
+    {
+        HttpContext http = context.ResolveHttpContext();
+        http.Response.RegisterForDispose(reservation);
+        reservation.BeginClientWait(http.Abort);
+    }
+
+    private static long EstimateBytes(OperationResult result) => result switch
+    {
+        PutResult put => EstimateBytes(put.Previous),
+        DeleteResult delete => EstimateBytes(delete.Previous),
+        RangeResult range => EstimateBytes(range.Items),
+        TransactionResult nested => nested.Results.Sum(EstimateBytes),
+        _ => 0,
+    };
+}

@@ -1,0 +1,52 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Gateway;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Users;
+
+/// <summary>
+/// While authentication is disabled, protects the application's confidential keys from clients that have neither a certificate nor the application's
+/// authorization.
+/// </summary>
+internal sealed class ConfidentialKeyGuard(IEnumerable<ConfidentialPrefix> prefixes, IOptions<EtcdApiOptions> options)
+{
+    private static readonly Status DeniedStatus = new(
+        StatusCode.PermissionDenied,
+        "etcdserver: permission denied: the application has confidential keys, which this request could reach. Such a request needs a client "
+        + "certificate, the application's authorization, or EtcdApiOptions.ServesConfidentialKeys");
+
+    private readonly ConfidentialKeys _keys = options.Value.ServesConfidentialKeys
+        ? ConfidentialKeys.None
+        : new ConfidentialKeys(prefixes.Where(static keys => keys.StoreKey is null).Select(static keys => keys.Prefix));
+
+    /// <summary>Whether confidential keys exist and the call's client may not access them.</summary>
+    public bool IsRestricted(ServerCallContext context)
+    {
+        if (_keys.IsEmpty)
+            return false;
+        HttpContext http = context.ResolveHttpContext();
+        return http.Connection.ClientCertificate is null && !EndpointAuthorizationInspector.IsAuthorized(http);
+    }
+
+    /// <summary>Rejects a restricted client's range if it overlaps a confidential prefix.</summary>
+    public void RequireAccess(ServerCallContext context, ByteString key, ByteString rangeEnd)
+    {
+        if (IsRestricted(context) && _keys.Overlaps(WireConverter.Range(key, rangeEnd)))
+            throw new RpcException(DeniedStatus);
+    }
+
+    /// <summary>
+    /// Rejects requests that could expose all keys indirectly: snapshots, adding or moving a member, and changes that could give a user access.
+    /// </summary>
+    public static void RejectIndirectAccess(object request)
+    {
+        if (request is SnapshotRequest or MemberAddRequest or MemberUpdateRequest or AuthEnableRequest or AuthUserAddRequest
+            or AuthUserChangePasswordRequest or AuthUserGrantRoleRequest or AuthRoleGrantPermissionRequest)
+        {
+            throw new RpcException(DeniedStatus);
+        }
+    }
+}

@@ -1,0 +1,106 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Elections;
+using RaftKv.Etcd.Wire;
+using RaftKv.Etcd.Wire.Concurrency;
+using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
+
+namespace RaftKv.Etcd.Users;
+
+/// <summary>Defines the permissions that each request needs.</summary>
+internal sealed class RequestAuthorizer(
+    AccessChecker access, ConfidentialKeyGuard confidential, KeyValueStore store, IOptions<EtcdApiOptions> options)
+{
+    /// <summary>Whether authentication is on.</summary>
+    public bool IsAuthEnabled => access.IsAuthEnabled;
+
+    /// <inheritdoc cref="AccessChecker.PinUser"/>
+    public RequestAuthorizer PinUser(ServerCallContext context) => new(access.PinUser(context), confidential, store, options);
+
+    /// <summary>Rejects a request if its user lacks a required permission.</summary>
+    public async ValueTask CheckAsync(ServerCallContext context, object request)
+    {
+        if (!access.IsAuthEnabled)
+        {
+            if (!confidential.IsRestricted(context))
+                return;
+            ConfidentialKeyGuard.RejectIndirectAccess(request);
+        }
+        switch (request)
+        {
+            case RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest:
+                CheckKeys(context, request);
+                break;
+            case DeclareCacheRequest cache:
+                access.RequirePermission(
+                    context, Kind.Write, cache.KeyPrefix, WireConverter.ToByteString(KeyRange.Prefix(cache.KeyPrefix.Memory).End ?? new byte[1]));
+                break;
+            case LeaseRevokeRequest revoke:
+                await CheckLeaseAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
+                break;
+            case LeaseTimeToLiveRequest { Keys: true } query:
+                await CheckLeaseAsync(context, query.ID, Kind.Read).ConfigureAwait(false);
+                break;
+            case LeaseGrantRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest or OpenSessionRequest
+                or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }:
+                access.RequireUser(context);
+                break;
+            case LockRequest or UnlockRequest or CampaignRequest or ProclaimRequest or LeaderRequest or ResignRequest:
+                CheckLockOrElection(context, request);
+                break;
+            // Anyone may log in and check the health. Users may read their own account and roles.
+            case AuthenticateRequest or Grpc.Health.V1.HealthCheckRequest:
+            case AuthStatusRequest when options.Value.ReportedVersion.Minor >= 7:
+                break;
+            case AuthUserGetRequest user when access.IsRootOrMatches(context, user.Name, null):
+                break;
+            case AuthRoleGetRequest role when access.IsRootOrMatches(context, null, role.Role):
+                break;
+            default:
+                access.RequireRoot(context);
+                break;
+        }
+        foreach (long lease in RequiredPermissions.LeasesOf(request))
+            await CheckLeaseAsync(context, lease, Kind.Write).ConfigureAwait(false);
+    }
+
+    /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the lease.</summary>
+    public async ValueTask CheckLeaseAsync(ServerCallContext context, long lease, Kind permission)
+    {
+        // Skip the lookup for root, because a lease may have many keys.
+        if (lease == 0 || (access.IsAuthEnabled ? access.IsRootOrMatches(context, user: null, AuthStore.Root) : !confidential.IsRestricted(context)))
+            return;
+        if (await store.Leases.GetAsync(lease, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } found)
+            return;
+        foreach (ReadOnlyMemory<byte> key in found.Keys)
+            access.RequirePermission(context, permission, WireConverter.ToByteString(key), ByteString.Empty);
+    }
+
+    private void CheckKeys(ServerCallContext context, object request)
+    {
+        foreach ((Kind permission, ByteString key, ByteString rangeEnd) in RequiredPermissions.Of(request))
+            access.RequirePermission(context, permission, key, rangeEnd);
+    }
+
+    private void CheckLockOrElection(ServerCallContext context, object request)
+    {
+        (ByteString nameOrKey, bool isName, bool isWrite) = request switch
+        {
+            LockRequest acquire => (acquire.Name, true, true),
+            CampaignRequest campaign => (campaign.Name, true, true),
+            LeaderRequest leader => (leader.Name, true, false),
+            UnlockRequest unlock => (unlock.Key, false, true),
+            ProclaimRequest proclaim => (proclaim.Leader?.Key ?? ByteString.Empty, false, true),
+            _ => (((ResignRequest)request).Leader?.Key ?? ByteString.Empty, false, true),
+        };
+        KeyRange range = isName ? LockContenderQueue.KeysUnder(nameOrKey.Memory) : KeyRange.Single(nameOrKey.Memory);
+        ByteString end = isName ? WireConverter.ToByteString(range.End ?? new byte[1]) : ByteString.Empty;
+        ByteString start = WireConverter.ToByteString(range.Start);
+        if (isWrite)
+            access.RequirePermission(context, Kind.Write, start, end);
+        // All requests except Unlock also read the key.
+        if (request is not UnlockRequest)
+            access.RequirePermission(context, Kind.Read, start, end);
+    }
+}

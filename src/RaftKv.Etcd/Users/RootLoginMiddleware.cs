@@ -1,0 +1,95 @@
+using System.Text;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
+using RaftKv.Etcd.Wire.Stored;
+
+namespace RaftKv.Etcd.Users;
+
+/// <summary>Admits only browser users with the role root. While authentication is disabled, it admits everyone.</summary>
+/// <remarks>
+/// The browser prompts for a name and a password. A cookie then holds a token, which avoids a slow password check on every request.
+/// </remarks>
+internal sealed class RootLoginMiddleware(
+    AuthStore auth, ITokenProvider tokens, PasswordAuthenticator authenticator, KeyValueStore store, ILoggerFactory loggers)
+{
+    private const string CookieName = "raftkv-token";
+    private const string BasicSchemePrefix = "Basic ";
+
+    private readonly AuditTrail _audit = store.CreateAuditTrail(loggers);
+
+    /// <summary>Passes the request on, or responds with 401 to ask for credentials.</summary>
+    public async Task InvokeAsync(HttpContext context, RequestDelegate next)
+    {
+        AuthData data = auth.Current;
+        string? user = data.Enabled
+            ? FindRootUser(data, context.Request.Cookies[CookieName]) ?? await SignInAsync(data, context).ConfigureAwait(false)
+            : null;
+        if (!data.Enabled || user is not null)
+        {
+            context.Items[AuditEntry.UserNameItemKey] = user;
+            await next(context).ConfigureAwait(false);
+            return;
+        }
+        context.Response.StatusCode = StatusCodes.Status401Unauthorized;
+        context.Response.Headers.WWWAuthenticate = "Basic realm=\"raftkv\", charset=\"UTF-8\"";
+        context.Response.Headers.CacheControl = "no-store";
+        await context.Response.WriteAsync("Log in as a user with the role root.\n").ConfigureAwait(false);
+    }
+
+    // Returns the token's user if that user has the role root.
+    private string? FindRootUser(AuthData data, string? token)
+    {
+        try
+        {
+            return !string.IsNullOrEmpty(token) && tokens.ResolveUser(data, token) is { } name
+                && AuthStore.FindUser(data, name)?.Roles.Contains(AuthStore.Root) == true ? name : null;
+        }
+        catch (RpcException)
+        {
+            // Users or roles changed after the token was issued, so the password must be checked again.
+            return null;
+        }
+    }
+
+    private async Task<string?> SignInAsync(AuthData data, HttpContext context)
+    {
+        if (ParseCredentials(context.Request.Headers.Authorization.ToString()) is not var (name, password))
+            return null;
+        bool isAdmitted = await TrySetCookieAsync(data, context, name, password).ConfigureAwait(false);
+        AuditEntry entry = new("console", "sign-in", HttpCallerIdentity.RemoteAddressOf(context)) { User = isAdmitted ? name : null };
+        entry.Target.AddText("name", Encoding.UTF8.GetBytes(name));
+        _audit.Record(entry, isAdmitted ? AuditResult.Succeeded : AuditResult.Denied);
+        return isAdmitted ? name : null;
+    }
+
+    private async Task<bool> TrySetCookieAsync(AuthData data, HttpContext context, string name, string password)
+    {
+        try
+        {
+            string token = await authenticator.IssueTokenAsync(name, password, context.RequestAborted).ConfigureAwait(false);
+            if (FindRootUser(data, token) is null)
+                return false;
+            CookieOptions options = new() { HttpOnly = true, IsEssential = true, SameSite = SameSiteMode.Strict, Secure = context.Request.IsHttps };
+            context.Response.Cookies.Append(CookieName, token, options);
+            return true;
+        }
+        catch (RpcException)
+        {
+            // Do not reveal whether the name or the password was wrong.
+            return false;
+        }
+    }
+
+    private static (string Name, string Password)? ParseCredentials(string header)
+    {
+        byte[] decoded = new byte[header.Length];
+        if (!header.StartsWith(BasicSchemePrefix, StringComparison.OrdinalIgnoreCase)
+            || !Convert.TryFromBase64String(header[BasicSchemePrefix.Length..], decoded, out int length))
+            return null;
+        string credentials = Encoding.UTF8.GetString(decoded, 0, length);
+        int colon = credentials.IndexOf(':', StringComparison.Ordinal);
+        return colon < 0 ? null : (credentials[..colon], credentials[(colon + 1)..]);
+    }
+}

@@ -1,0 +1,44 @@
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using RaftKv.Node.Telemetry;
+
+namespace RaftKv.Etcd.Users;
+
+/// <summary>
+/// Logs one warning if the API is open to unauthenticated clients. It checks after the application has started and the store is open.
+/// </summary>
+internal sealed class UnprotectedApiWarningService(
+    KeyValueStore store, AuthStore users, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
+    ILogger<EtcdApiOptions> logger) : BackgroundService
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+
+    /// <summary>Whether any port requires client certificates. If so, other ports are assumed to serve only metrics.</summary>
+    public bool RequiresCertificates { get; set; }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        TraceSuppressor.Suppress();
+        TaskCompletionSource started = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using (lifetime.ApplicationStarted.Register(started.SetResult))
+            await started.Task.WaitAsync(stoppingToken).ConfigureAwait(false);
+        if (RequiresCertificates || !EndpointAuthorizationInspector.IsUnprotected(services, this))
+            return;
+        while (!store.Completion.IsCompleted)
+        {
+            try
+            {
+                // Catch up first, because a lagging member may not know yet that authentication is enabled.
+                await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
+                if (!users.Current.Enabled)
+                    ApiLog.Open(logger);
+                return;
+            }
+            catch (RaftKvException)
+            {
+                // The store reports its own failures, so just retry.
+                await Task.Delay(RetryDelay, time, stoppingToken).ConfigureAwait(false);
+            }
+        }
+    }
+}

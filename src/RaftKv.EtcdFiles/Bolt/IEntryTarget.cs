@@ -1,8 +1,0 @@
-namespace RaftKv.EtcdFiles.Bolt;
-
-/// <summary>Receives database entries.</summary>
-internal interface IEntryTarget
-{
-    /// <summary>Adds an entry. Its bytes are copied.</summary>
-    void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
-}

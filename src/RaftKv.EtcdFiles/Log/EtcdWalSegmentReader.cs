@@ -1,0 +1,139 @@
+using System.Buffers.Binary;
+using RaftKv.EtcdFiles.Messages;
+
+namespace RaftKv.EtcdFiles.Log;
+
+/// <summary>Reads the records of one log file, and verifies the running checksum that spans all files.</summary>
+/// <remarks>
+/// As in etcd, a torn record at the end of the last file is dropped. Any other damage is an error, because the records after it may have been
+/// acknowledged.
+/// </remarks>
+internal sealed class EtcdWalSegmentReader : IDisposable
+{
+    private const int FrameHeaderBytes = sizeof(ulong);
+    private const int SectorBytes = 512;
+    private const int BufferBytes = 1 << 20;
+
+    private readonly FileStream _file;
+    private readonly bool _isLastSegment;
+    private byte[] _record = new byte[4096];
+    private long _offset;
+    private int _padding;       // The number of padding bytes after the current record.
+
+    /// <param name="path">The file.</param>
+    /// <param name="isLast">Whether this is the log's last file.</param>
+    /// <param name="checksum">The running checksum at the end of the previous file, or null for the first file.</param>
+    public EtcdWalSegmentReader(string path, bool isLast, uint? checksum)
+    {
+        _file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, BufferBytes);
+        (_isLastSegment, Checksum) = (isLast, checksum);
+    }
+
+    /// <summary>The running checksum.</summary>
+    public uint? Checksum { get; private set; }
+
+    public EtcdWalRecordKind Kind { get; private set; }
+
+    /// <summary>The record's payload. It is valid until the next record is read.</summary>
+    public ReadOnlyMemory<byte> Data { get; private set; }
+
+    /// <summary>Reads the next record. Returns false at the end.</summary>
+    /// <exception cref="EtcdFileException">The file is damaged.</exception>
+    public bool MoveNext()
+    {
+        while (TryReadFrame(out int length))
+        {
+            long start = _offset;
+            ReadOnlySpan<byte> record = _record.AsSpan(0, length);
+            if (!TryParse(record, out uint checksum))
+                return StopAtTornTail(start, length, "cannot be read");
+            if (Kind == EtcdWalRecordKind.Checksum)
+            {
+                // The first remaining file has no predecessor to compare with, so its checksum record seeds the running checksum.
+                if (Checksum is { } running && running != checksum)
+                    throw DamagedError(start, "does not continue where the file before it ended");
+                Checksum = checksum;
+                Advance(length);
+                continue;
+            }
+            uint expected = Crc32C.Compute(Checksum ?? 0, Data.Span);
+            if (checksum != expected)
+                return StopAtTornTail(start, length, "fails its checksum");
+            Checksum = expected;
+            Advance(length);
+            return true;
+        }
+        return false;
+    }
+
+    public EtcdFileException DamagedError(long offset, string problem) =>
+        EtcdFileException.Damaged(_file.Name, offset, $"the record at that offset {problem}");
+
+    public EtcdFileException DamagedError(string problem) => DamagedError(_offset, problem);
+
+    public void Dispose() => _file.Dispose();
+
+    // In the length field, the low 56 bits are the record's length, and the top byte encodes the padding.
+    private bool TryReadFrame(out int length)
+    {
+        length = 0;
+        _file.Position = _offset;
+        long remaining = _file.Length - _offset;
+        Span<byte> frame = stackalloc byte[FrameHeaderBytes];
+        if (remaining < FrameHeaderBytes)
+            return remaining != 0 && !_isLastSegment ? throw DamagedError("is truncated") : false;
+        _file.ReadExactly(frame);
+        ulong lengthField = BinaryPrimitives.ReadUInt64LittleEndian(frame);
+        if (lengthField == 0)
+            return false;
+        ulong size = lengthField & 0x00FF_FFFF_FFFF_FFFF;
+        int padding = (lengthField >> 63) == 0 ? 0 : (int)(lengthField >> 56) & 7;
+        if (size + (ulong)padding > (ulong)(remaining - FrameHeaderBytes))
+            return _isLastSegment ? false : throw DamagedError("is truncated");
+        length = (int)Math.Min(size + (ulong)padding, (ulong)Array.MaxLength);
+        if (_record.Length < length)
+            _record = new byte[Math.Max(length, 2 * Math.Min(_record.Length, Array.MaxLength / 2))];
+        _file.ReadExactly(_record, 0, length);
+        _padding = padding;
+        return true;
+    }
+
+    private void Advance(int length) => _offset += FrameHeaderBytes + length;
+
+    private bool TryParse(ReadOnlySpan<byte> record, out uint checksum)
+    {
+        checksum = 0;
+        (Kind, Data) = (0, default);
+        ProtoReader fields = new(record[..^_padding]);
+        while (fields.MoveNext())
+        {
+            switch (fields.Field)
+            {
+                case 1:
+                    Kind = (EtcdWalRecordKind)fields.Number;
+                    break;
+                case 2:
+                    checksum = (uint)fields.Number;
+                    break;
+                case 3:
+                    record.Overlaps(fields.Bytes, out int offset);
+                    Data = fields.Bytes.IsEmpty ? default : _record.AsMemory(offset, fields.Bytes.Length);
+                    break;
+            }
+        }
+        return !fields.IsMalformed && Kind is >= EtcdWalRecordKind.Metadata and <= EtcdWalRecordKind.Snapshot;
+    }
+
+    // A torn write leaves at least one sector of zeros. Without one, the record is corrupt.
+    private bool StopAtTornTail(long start, int length, string problem)
+    {
+        for (int offset = 0; _isLastSegment && offset < length;)
+        {
+            int bytesInSector = (int)Math.Min(SectorBytes - ((start + FrameHeaderBytes + offset) % SectorBytes), length - offset);
+            if (!_record.AsSpan(offset, bytesInSector).ContainsAnyExcept((byte)0))
+                return false;
+            offset += bytesInSector;
+        }
+        throw DamagedError(start, problem);
+    }
+}

@@ -1,0 +1,135 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using RaftKv.EtcdFiles.Messages;
+
+namespace RaftKv.EtcdFiles.Members;
+
+/// <summary>
+/// Reads the members from a <c>.snap</c> file. etcd writes one at each log snapshot. It contains the v2 store, which includes the members.
+/// </summary>
+internal static class SnapFileMemberReader
+{
+    private const int LearnersField = 2;
+
+    // v2 keys are nested directories, so allow more than the default depth.
+    private static readonly JsonDocumentOptions JsonOptions = new() { MaxDepth = 256 };
+
+    /// <summary>Reads the newest file that the log refers to and whose checksum is valid. Returns null if there is none.</summary>
+    /// <param name="folder">The folder of the <c>.snap</c> files.</param>
+    /// <param name="validSnapshots">The snapshot positions that are valid according to the log. A crash can leave files for other positions.</param>
+    /// <returns>The snapshot's index, and the members at that index.</returns>
+    public static (ulong Index, EtcdMembership Members)? ReadNewest(string folder, IReadOnlyList<(ulong Index, ulong Term)> validSnapshots)
+    {
+        foreach (string path in Directory.GetFiles(folder, "*.snap").OrderDescending(StringComparer.Ordinal))
+        {
+            Match name = Regex.Match(Path.GetFileName(path), "^([0-9a-f]{16})-([0-9a-f]{16})\\.snap$");
+            if (!name.Success)
+                continue;
+            (ulong term, ulong index) = (ParseHex(name.Groups[1]), ParseHex(name.Groups[2]));
+            if (validSnapshots.Contains((index, term)) && TryRead(path) is { } members)
+                return (index, members);
+        }
+        return null;
+    }
+
+    private static ulong ParseHex(Group digits) => ulong.Parse(digits.ValueSpan, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+
+    private static EtcdMembership? TryRead(string path)
+    {
+        byte[] bytes = File.ReadAllBytes(path);
+        (ulong checksum, byte[] snapshot) = (0, []);
+        ProtoReader file = new(bytes);
+        while (file.MoveNext())
+        {
+            checksum = file.Field == 1 ? file.Number : checksum;
+            snapshot = file.Field == 2 ? file.Bytes.ToArray() : snapshot;
+        }
+        if (file.IsMalformed || snapshot.Length == 0 || checksum != Crc32C.Compute(snapshot))
+            return null;
+        EtcdMembership? members = Parse(FindField(snapshot, 1).ToArray());
+        // etcd's member list loses the learner flag when a member's URLs change. So take the flag from the snapshot's Raft configuration.
+        ProtoReader confState = new(FindField(FindField(snapshot, 2), 1));
+        while (members is not null && confState.MoveNext())
+        {
+            ulong id = confState.Number;
+            if (confState.Field == LearnersField && members.Members.FirstOrDefault(member => member.Id == id) is { } learner)
+                members.Add(learner with { IsLearner = true });
+        }
+        return members;
+    }
+
+    private static ReadOnlySpan<byte> FindField(ReadOnlySpan<byte> message, int number)
+    {
+        ProtoReader fields = new(message);
+        while (fields.MoveNext())
+        {
+            if (fields.Field == number)
+                return fields.Bytes;
+        }
+        return default;
+    }
+
+    private static EtcdMembership? Parse(byte[] json)
+    {
+        try
+        {
+            using JsonDocument store = JsonDocument.Parse(json, JsonOptions);
+            JsonElement root = Child(store.RootElement, "Root");
+            EtcdMembership members = new();
+            AddKeys(members.V2Keys, V2StoreKeyTracker.Root[..^1], Child(Child(root, "Children"), "1"));
+            JsonElement cluster = Child(Child(root, "Children"), "0");
+            foreach (JsonProperty member in Children(Child(Child(cluster, "Children"), "members")))
+                members.Add(ReadMember(member));
+            foreach (JsonProperty removed in Children(Child(Child(cluster, "Children"), "removed_members")))
+                members.Remove(ParseId(removed));
+            members.Version = Child(Child(Child(cluster, "Children"), "version"), "Value") is { ValueKind: JsonValueKind.String } version
+                ? version.GetString()
+                : null;
+            return members;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+
+    // Only directories have a Children object, which may be empty.
+    private static void AddKeys(V2StoreKeyTracker keys, string path, JsonElement node)
+    {
+        if (Child(node, "Children").ValueKind == JsonValueKind.Object)
+        {
+            foreach (JsonProperty child in Children(node))
+                AddKeys(keys, $"{path}/{child.Name}", child.Value);
+        }
+        else if (path.Length >= V2StoreKeyTracker.Root.Length)
+        {
+            keys.Add(
+                path, Child(node, "ExpireTime") is { ValueKind: JsonValueKind.String } time && time.TryGetDateTimeOffset(out DateTimeOffset expiresAt)
+                ? Math.Max(0, (expiresAt - DateTimeOffset.UnixEpoch).Ticks) * TimeSpan.NanosecondsPerTick
+                : 0);
+        }
+    }
+
+    private static EtcdMemberInfo ReadMember(JsonProperty node)
+    {
+        EtcdMemberInfo member = new() { Id = ParseId(node) };
+        foreach (string part in (string[])["raftAttributes", "attributes"])
+        {
+            if (Child(Child(Child(node.Value, "Children"), part), "Value") is not { ValueKind: JsonValueKind.String } text)
+                continue;
+            using JsonDocument? document = EtcdMemberSerializer.TryParse(System.Text.Encoding.UTF8.GetBytes(text.GetString()!));
+            member = document is null ? member : EtcdMemberSerializer.Read(member, document.RootElement);
+        }
+        return member;
+    }
+
+    private static ulong ParseId(JsonProperty node) =>
+        ulong.TryParse(node.Name, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : throw new JsonException();
+
+    private static JsonElement Child(JsonElement parent, string name) =>
+        parent.ValueKind == JsonValueKind.Object && parent.TryGetProperty(name, out JsonElement child) ? child : default;
+
+    private static JsonElement.ObjectEnumerator Children(JsonElement directory) =>
+        Child(directory, "Children") is { ValueKind: JsonValueKind.Object } children ? children.EnumerateObject() : default;
+}

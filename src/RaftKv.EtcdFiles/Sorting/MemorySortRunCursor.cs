@@ -1,0 +1,17 @@
+namespace RaftKv.EtcdFiles.Sorting;
+
+/// <summary>A sorted run that stayed in memory.</summary>
+internal sealed class MemorySortRunCursor(SortRunBuffer buffer) : SortRunCursor
+{
+    private int _next;
+
+    public override bool MoveNext()
+    {
+        if (_next == buffer.Count)
+            return false;
+        CurrentKey = buffer.SortKeys[_next++];
+        return true;
+    }
+
+    public override ReadOnlySpan<byte> ReadRecord() => buffer.RecordOf(CurrentKey);
+}

@@ -1,0 +1,84 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using ZiggyCreatures.Caching.Fusion;
+
+namespace RaftKv.Caching;
+
+/// <summary>Applies the options of Microsoft's <see cref="HybridCache"/> to FusionCache's entries: expiration, flags and size limits.</summary>
+/// <param name="services">Provides the options and the serializers.</param>
+/// <param name="hasSizeLimit">Whether the memory cache needs the size of each entry.</param>
+/// <param name="logger">Reports values that are not cached.</param>
+internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, bool hasSizeLimit, ILogger logger)
+{
+    // Null unless the application configures HybridCacheOptions. Applying the default limits would make every cache serialize its values.
+    private readonly HybridCacheOptions? _hybridOptions =
+        services.GetServices<IConfigureOptions<HybridCacheOptions>>().Any() || services.GetServices<IPostConfigureOptions<HybridCacheOptions>>().Any()
+            ? services.GetRequiredService<IOptions<HybridCacheOptions>>().Value
+            : null;
+
+    private readonly ConcurrentDictionary<Type, object?> _serializers = new();
+    private readonly ConcurrentDictionary<(Type, string), bool> _loggedRefusals = new();
+
+    public HybridCacheEntryFlags FlagsOf(HybridCacheEntryOptions? options) =>
+        options?.Flags ?? _hybridOptions?.DefaultEntryOptions?.Flags ?? HybridCacheEntryFlags.None;
+
+    public bool AcceptsKey<T>(string key) =>
+        (!string.IsNullOrWhiteSpace(key) && !(key.Length > _hybridOptions?.MaximumKeyLength))
+        || LogAndRefuse<T>("its key is empty or longer than MaximumKeyLength");
+
+    /// <summary>Sets the options with which a value is stored.</summary>
+    /// <returns>False if the value must not be cached because of its size.</returns>
+    public bool TryApplyOptions<T>(FusionCacheEntryOptions entry, HybridCacheEntryOptions? options, T value)
+    {
+        if ((LifetimeOf(options) ?? LifetimeOf(_hybridOptions?.DefaultEntryOptions)) is { } lifetime)
+            (entry.Duration, entry.MemoryCacheDuration) = (lifetime, null);
+        bool isDisabled = FlagsOf(options).HasFlag(HybridCacheEntryFlags.DisableLocalCacheWrite);
+        bool fits = isDisabled || FitsSizeLimits(entry, value);
+        entry.SkipMemoryCacheWrite |= isDisabled || !fits;
+        return fits;
+    }
+
+    private static TimeSpan? LifetimeOf(HybridCacheEntryOptions? options) =>
+        options?.Expiration < options?.LocalCacheExpiration ? options.Expiration : options?.LocalCacheExpiration ?? options?.Expiration;
+
+    [LoggerMessage(307, LogLevel.Warning, "HybridCache does not cache a value of type {Type}, because {Reason}")]
+    private static partial void LogRefused(ILogger logger, Type type, string reason, Exception? cause);
+
+    private bool FitsSizeLimits<T>(FusionCacheEntryOptions entry, T value)
+    {
+        if (!hasSizeLimit && _hybridOptions is null)
+            return true;
+        ArrayBufferWriter<byte> serialized = new();
+        try
+        {
+            if (value is not null)
+                SerializerOf<T>().Serialize(value, serialized);
+        }
+        catch (Exception failure)
+        {
+            // Serializers are application code, and can throw any exception. Cache the value anyway, unless a size limit requires its size.
+            return !hasSizeLimit
+                || LogAndRefuse<T>("its size is needed for SizeLimit, but it cannot be serialized. Add a serializer for it", failure);
+        }
+        entry.Size = serialized.WrittenCount;
+        return !(serialized.WrittenCount > _hybridOptions?.MaximumPayloadBytes) || LogAndRefuse<T>("it is larger than MaximumPayloadBytes");
+    }
+
+    private IHybridCacheSerializer<T> SerializerOf<T>() =>
+        (IHybridCacheSerializer<T>?)_serializers.GetOrAdd(typeof(T), _ => services.GetService<IHybridCacheSerializer<T>>()
+            ?? services.GetServices<IHybridCacheSerializerFactory>().Reverse()
+                .Select(static factory => factory.TryCreateSerializer(out IHybridCacheSerializer<T>? created) ? created : null)
+                .FirstOrDefault(static created => created is not null))
+        ?? throw new InvalidOperationException($"No serializer is registered for {typeof(T)}.");
+
+    private bool LogAndRefuse<T>(string reason, Exception? cause = null)
+    {
+        if (_loggedRefusals.TryAdd((typeof(T), reason), true))
+            LogRefused(logger, typeof(T), reason, cause);
+        return false;
+    }
+}

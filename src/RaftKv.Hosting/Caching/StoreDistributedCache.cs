@@ -1,0 +1,122 @@
+using System.Numerics;
+using System.Text;
+using Microsoft.Extensions.Caching.Distributed;
+using RaftKv.Leases;
+using RaftKv.Transactions;
+
+namespace RaftKv.Hosting.Caching;
+
+/// <summary>
+/// An <see cref="IDistributedCache"/> on the store. An entry expires by the clock of the replica that reads it, and a lease deletes it a little
+/// later. An entry with a sliding expiration has its own lease, which each use renews. Leases do not count down while the cluster is stopped, so the
+/// entry also records its last use.
+/// </summary>
+internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
+{
+    private readonly SharedLeasePool _leases = new(store.Leases, time) { RoundingStepDivisor = 16 };
+    private readonly byte[] _prefix = Encoding.UTF8.GetBytes(prefix);
+
+    public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
+
+    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
+    {
+        string storeKey = ToStoreKey(key);
+        if (await store.GetAsync(storeKey, cancellationToken: token).InPlace() is not { } pair
+            || CacheEntry.Decode(pair.Value) is not { } entry || entry.HasExpired(time.GetUtcNow()))
+        {
+            return null;
+        }
+        if (entry.SlidingExpiration > TimeSpan.Zero && await RenewLeaseAsync(pair.Lease, token).InPlace() is null)
+            return null;
+        if (entry.NeedsTouch(time.GetUtcNow()))
+            await RecordUseAsync(storeKey, pair, entry, token).InPlace();
+        return entry.Value.ToArray();
+    }
+
+    public void Refresh(string key) => RefreshAsync(key).GetAwaiter().GetResult();
+
+    public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
+
+    public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
+
+    public Task RemoveAsync(string key, CancellationToken token = default) => store.DeleteAsync(ToStoreKey(key), cancellationToken: token).AsTask();
+
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).GetAwaiter().GetResult();
+
+    public async Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        ArgumentNullException.ThrowIfNull(options);
+        string storeKey = ToStoreKey(key);
+        CacheEntry entry = CacheEntry.Create(value, options, time.GetUtcNow());
+        byte[] stored = entry.Encode();
+        for (bool needsNewLease = false; ; needsNewLease = true)
+        {
+            long lease = await LeaseForAsync(storeKey, entry, needsNewLease, token).InPlace();
+            try
+            {
+                await store.PutAsync(storeKey, stored, new PutOptions { Lease = lease, CachePrefix = _prefix }, token).InPlace();
+                return;
+            }
+            catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound && !needsNewLease)
+            {
+                // The lease expired or was revoked after it was chosen. Retry with a new lease.
+            }
+        }
+    }
+
+    // The condition keeps a concurrent Set or Remove from being undone.
+    private async Task RecordUseAsync(string storeKey, KeyValue pair, CacheEntry entry, CancellationToken token)
+    {
+        Transaction touch = Transaction.When(Compare.ModRevision(storeKey).Equal(pair.ModRevision))
+            .Then(Operation.Put(storeKey, entry.Touch(time.GetUtcNow()).Encode(), new PutOptions { KeepsLease = true }));
+        try
+        {
+            await store.TransactAsync(touch, token).InPlace();
+        }
+        catch (Exception e) when (e is InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace or RaftKvError.AccessDenied })
+        {
+            // Reads still work in a full store and for a read-only user. The entry then expires as if this read had not happened.
+        }
+    }
+
+    private string ToStoreKey(string key)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        return prefix + key;
+    }
+
+    private async ValueTask<long> LeaseForAsync(string storeKey, CacheEntry entry, bool needsNewLease, CancellationToken token)
+    {
+        if (entry.SlidingExpiration == TimeSpan.Zero)
+        {
+            // Reads enforce the exact expiration, so round the lease up to a power of two. Entries with different lifetimes can then share a lease.
+            TimeSpan remaining = DateTimeOffset.FromUnixTimeMilliseconds(entry.ExpiresAt) - time.GetUtcNow();
+            TimeSpan rounded = TimeSpan.FromSeconds((long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(remaining.TotalSeconds))));
+            return entry.ExpiresAt == 0 || rounded > ILeases.TimeToLiveMax
+                ? 0
+                : await _leases.AssignLeaseAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(storeKey), rounded), needsNewLease, token).InPlace();
+        }
+        // Reuse the entry's lease if possible, because session state is rewritten frequently.
+        if (!needsNewLease && await store.GetAsync(storeKey, cancellationToken: token).InPlace() is { } existing
+            && CacheEntry.Decode(existing.Value) is { } old && old.SlidingSeconds == entry.SlidingSeconds
+            && await RenewLeaseAsync(existing.Lease, token).InPlace() >= entry.SlidingExpiration)
+        {
+            return existing.Lease;
+        }
+        return (await store.Leases.GrantAsync(entry.SlidingExpiration, cancellationToken: token).InPlace()).Id;
+    }
+
+    // Renews the lease and returns its time to live. Returns null if it has expired, which also deleted the entry.
+    private async ValueTask<TimeSpan?> RenewLeaseAsync(long lease, CancellationToken token)
+    {
+        try
+        {
+            return (await store.Leases.KeepAliveAsync(lease, token).InPlace()).TimeToLive;
+        }
+        catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,16 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+
+namespace RaftKv.Hosting.Health;
+
+/// <summary>Checks that backups succeed and are not overdue, and reports the age of the last good backup.</summary>
+internal sealed class BackupHealthCheck(KeyValueStore store) : IHealthCheck
+{
+    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    {
+        BackupStatus status = store.BackupStatus!;
+        return Task.FromResult(new HealthCheckResult(
+            status is { IsOverdue: false, Failure: null } ? HealthStatus.Healthy : context.Registration.FailureStatus,
+            status.ToString(),
+            data: new Dictionary<string, object> { ["ageSeconds"] = status.Age.TotalSeconds, ["revision"] = status.Revision }));
+    }
+}

@@ -1,0 +1,47 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using RaftKv.Hosting.Jobs;
+
+namespace RaftKv.Hosting.Health;
+
+/// <summary>Whether a scheduled job runs on time. It reports what this replica last saw, so it never waits for the cluster.</summary>
+internal sealed class JobHealthCheck(JobScheduler scheduler, bool isSuspended = false) : IHealthCheck
+{
+    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    {
+        if (isSuspended)
+            return Task.FromResult(new HealthCheckResult(context.Registration.FailureStatus, "SuspendBackgroundWork is set on this replica."));
+        JobSnapshot? snapshot = scheduler.Snapshot;
+        JobState? state = snapshot?.State;
+        DateTimeOffset now = scheduler.Clock.GetUtcNow();
+        JobStatus? status = state is null ? null : snapshot!.ToStatus(scheduler.Job.ScheduleOf(state), now);
+        DateTimeOffset? nextRun = status?.NextRun;
+        string? problem = scheduler.Problem ?? status switch
+        {
+            { IsHung: true, Run: { } run } =>
+                $"The run for {status.Pending:O} on {run.Replica ?? "another replica"} has not returned. If it hangs, cancel it to start it again.",
+            { Failures: > 0 } => $"The run for {status.Pending:O} has failed, and is retried.",
+            { IsOverdue: true, Pending: not null } => $"The job is overdue, because the run for {status.Pending:O} is not completed.",
+            { IsOverdue: true } => "The job is overdue by this replica's clock. Check the replicas' clocks.",
+            not null when state!.IsAheadOf(now) => "This replica's clock is behind the job's progress. Check the replicas' clocks.",
+            _ => null,
+        };
+        Dictionary<string, object> data = [];
+        Add("lastRun", state?.LastRun?.DueTime);
+        Add("nextRun", nextRun);
+        Add("lastError", state?.LastFailure?.Error);
+        Add("lastErrorAt", state?.LastFailure?.EndedAt);
+        string error = state?.LastFailure is { } failure ? $" Last error at {failure.EndedAt:u}: {failure.Error}" : "";
+        string pausedText = status is { IsPaused: true } ? " The job is paused." : "";
+        string description = $"{problem}{pausedText} Last run: {Format(state?.LastRun?.DueTime)}. Next run: {Format(nextRun)}.{error}".TrimStart();
+        return Task.FromResult(
+            new HealthCheckResult(problem is null ? HealthStatus.Healthy : context.Registration.FailureStatus, description, data: data));
+
+        void Add(string name, object? value)
+        {
+            if (value is not null)
+                data[name] = value;
+        }
+    }
+
+    private static string Format(DateTimeOffset? time) => time is null ? "none" : $"{time:u}";
+}

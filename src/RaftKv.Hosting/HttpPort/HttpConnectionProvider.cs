@@ -1,0 +1,78 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using System.Threading.Channels;
+using RaftKv.Node;
+using RaftKv.Node.Transport;
+
+namespace RaftKv.Hosting.HttpPort;
+
+/// <summary>
+/// Provides a member's connections over HTTP. It dials the other members' ports, and accepts the connections that arrive at the application's port.
+/// </summary>
+/// <param name="options">The store's options. They are still being configured when this object is created, so read them lazily.</param>
+/// <param name="getBoundAddresses">Waits until the application is listening, and returns its addresses.</param>
+[SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and requests that come late ask for its token.")]
+internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<CancellationToken, Task<IPEndPoint[]>> getBoundAddresses)
+    : IConnectionProvider, IDisposable
+{
+    private const int BacklogMax = 128;
+
+    private readonly CancellationTokenSource _closed = new();
+
+    // Connections queue here while the store is not open. When the queue is full, the oldest is closed, because its sender has long timed out.
+    private readonly Channel<MemberConnection> _backlog = Channel.CreateBounded<MemberConnection>(
+        new BoundedChannelOptions(BacklogMax) { FullMode = BoundedChannelFullMode.DropOldest }, static dropped => dropped.Stream.Dispose());
+
+    private HttpDialer? _dialer;
+
+    public string ClusterId => options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
+
+    public bool IsClosed => _closed.IsCancellationRequested;
+
+    public static IPEndPoint ToEndPoint(IPAddress address, int port) => new(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
+
+    public ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken) =>
+        DialAsync(address, static () => { }, cancellationToken);
+
+    public async ValueTask<MemberConnection> DialAsync(EndPoint address, Action accepted, CancellationToken cancellationToken)
+    {
+        // Wait until this application listens. Responses arrive on connections that the other members dial, so sending earlier is useless.
+        IPEndPoint[] listeners = await getBoundAddresses(cancellationToken).ConfigureAwait(false);
+        _dialer ??= new HttpDialer(ClusterId);
+        (Stream stream, IPAddress localAddress) = await _dialer.DialAsync(address, accepted, cancellationToken).ConfigureAwait(false);
+        return new MemberConnection(stream) { OwnAddress = listeners is [] ? null : ChooseAdvertisedAddress(listeners, address, localAddress) };
+    }
+
+    public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => _backlog.Reader.ReadAsync(cancellationToken);
+
+    /// <summary>Hands a request's stream to the member. Completes when the member has released the stream.</summary>
+    public async Task ServeAsync(Stream stream, EndPoint? remote, EndPoint? localEndPoint)
+    {
+        TaskCompletionSource released = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        HttpTunnel tunnel = new(stream, released.SetResult);
+        using CancellationTokenRegistration closing = _closed.Token.Register(tunnel.Dispose);
+        _backlog.Writer.TryWrite(new MemberConnection(tunnel) { RemoteAddress = remote, OwnAddress = localEndPoint });
+        await released.Task.ConfigureAwait(false);
+    }
+
+    /// <summary>Called when the store has stopped. Ends the requests whose streams are still open.</summary>
+    public void Dispose() => _closed.Cancel();
+
+    // Chooses the address to advertise. The OS picks a connection's local address, and the server may not be listening on that one.
+    private IPEndPoint ChooseAdvertisedAddress(IPEndPoint[] listeners, EndPoint dialed, IPAddress localAddress)
+    {
+        IPEndPoint localEndPoint = ToEndPoint(localAddress, ChoosePort([.. listeners.Select(static listener => listener.Port)], dialed));
+        IPEndPoint[] listenersOnPort = [.. listeners.Where(listener => listener.Port == localEndPoint.Port)];
+        return listenersOnPort.Any(
+            listener => listener.Equals(localEndPoint) || listener.Address.Equals(IPAddress.Any) || listener.Address.Equals(IPAddress.IPv6Any))
+            ? localEndPoint
+            : listenersOnPort.OrderBy(listener => IPAddress.IsLoopback(listener.Address) != IPAddress.IsLoopback(localEndPoint.Address))
+                .ThenBy(listener => listener.AddressFamily != localEndPoint.AddressFamily).First();
+    }
+
+    // If the application has several ports, prefers the one that is listed in Peers, and then the one that was dialed.
+    private int ChoosePort(int[] ports, EndPoint dialed) => (options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)
+        .Select(static entry => MemberEndPoint.TryParse(entry, out EndPoint? listed) ? listed : null).Append(dialed)
+        .Select(static address => (address as IPEndPoint)?.Port ?? (address as DnsEndPoint)?.Port ?? 0)
+        .FirstOrDefault(ports.Contains, ports[0]);
+}

@@ -1,0 +1,76 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace RaftKv.Hosting.HttpPort;
+
+/// <summary>Drains the application's own requests as Kestrel's stop would, while the port stays open for members.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The token source has no timer, and late requests may still use it.")]
+internal sealed class HttpRequestDrainer
+{
+    // REFUSED_STREAM tells an HTTP/2 client that the request was not processed and is safe to retry (RFC 9113, section 8.7).
+    private const int RefusedStreamErrorCode = 7;
+
+    private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The connections that have carried a request of the application. The table is weak, so closed connections drop out.
+    private readonly ConditionalWeakTable<IConnectionLifetimeNotificationFeature, object?> _connections = [];
+
+    private readonly CancellationTokenSource _abort = new();
+
+    // The number of requests in flight, plus one until the drain begins.
+    private int _inFlightCount = 1;
+    private bool _isDraining;
+
+    /// <summary>Refuses new requests, and closes connections as they become idle. Completes when no request is in flight.</summary>
+    public Task DrainAsync()
+    {
+        if (Interlocked.Exchange(ref _isDraining, true))
+            return _drained.Task;
+        foreach ((IConnectionLifetimeNotificationFeature connection, _) in _connections)
+            connection.RequestClose();
+        DecrementInFlight();
+        return _drained.Task;
+    }
+
+    /// <summary>Aborts the requests that are still in flight.</summary>
+    public void Abort() => _abort.Cancel();
+
+    public async Task ServeAsync(HttpContext context, RequestDelegate application)
+    {
+        IConnectionLifetimeNotificationFeature? connection = context.Features.Get<IConnectionLifetimeNotificationFeature>();
+        if (connection is not null)
+            _connections.GetOrAdd(connection, value: null);
+        Interlocked.Increment(ref _inFlightCount);
+        try
+        {
+            using CancellationTokenRegistration abort = _abort.Token.UnsafeRegister(static context => ((HttpContext)context!).Abort(), context);
+            if (Volatile.Read(ref _isDraining))
+                Refuse(context, connection);
+            else
+                await application(context).ConfigureAwait(false);
+        }
+        finally
+        {
+            DecrementInFlight();
+        }
+    }
+
+    // Aborts without a response, like a closed port. Proxies retry on another replica after a connection error, but usually forward a status code.
+    private static void Refuse(HttpContext context, IConnectionLifetimeNotificationFeature? connection)
+    {
+        if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpResetFeature>() is { } stream)
+            stream.Reset(RefusedStreamErrorCode);
+        else
+            context.Abort();
+        connection?.RequestClose();
+    }
+
+    private void DecrementInFlight()
+    {
+        if (Interlocked.Decrement(ref _inFlightCount) == 0)
+            _drained.TrySetResult();
+    }
+}

@@ -1,0 +1,135 @@
+using RaftKv.Coordination;
+using RaftKv.Transactions;
+
+namespace RaftKv.Hosting.Jobs;
+
+/// <summary>What an operator can do with jobs. The operations only read and write keys, so they work on a member and through a client.</summary>
+internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
+{
+    private const int ListedKeysMax = 5000;
+    private const int AttemptsMax = 10;
+
+    /// <summary>Lists the jobs from one member's copy, which works without a leader.</summary>
+    public async Task<JobList> ListAsync(Func<KeyValue, bool>? isVisible, CancellationToken cancellationToken)
+    {
+        RangeOptions localRead = new() { Serializable = true, Limit = ListedKeysMax };
+        RangeResult found = await store.RangeAsync(KeyRange.Prefix(JobKeys.RootPrefix), localRead, cancellationToken).ConfigureAwait(false);
+        DateTimeOffset now = clock.GetUtcNow();
+        IEnumerable<JobStatus> jobs = found.Items.Where(pair => isVisible?.Invoke(pair) ?? true)
+            .GroupBy(static pair => pair.KeyText[JobKeys.RootPrefix.Length..].Split('/')[0])
+            .Select(pairs => new JobSnapshot(new JobKeys(pairs.Key), [.. pairs], found.Revision))
+            .Where(static job => job.StateRevision != 0).Select(job => job.ToStatus(job.FindSchedule(), now));
+        return new JobList([.. jobs], found.More);
+    }
+
+    /// <summary>Keeps attempts from starting. An attempt in progress continues.</summary>
+    public Task<JobOperationResult> PauseAsync(string name, CancellationToken cancellationToken) => ChangeAsync(name, PlanPause, cancellationToken);
+
+    /// <summary>Ends a pause. Its due times count as missed.</summary>
+    public Task<JobOperationResult> ResumeAsync(string name, CancellationToken cancellationToken) => ChangeAsync(
+        name, job => Accept(Transaction.Always(Operation.Delete(job.Keys.PausedKey)), $"The job '{name}' is resumed."), cancellationToken);
+
+    /// <summary>Requests one extra run. If a failed run is waiting for its retry, starts that retry instead.</summary>
+    public Task<JobOperationResult> RunNowAsync(string name, CancellationToken cancellationToken) => ChangeAsync(name, PlanRun, cancellationToken);
+
+    /// <summary>Cancels the attempt in progress, which can then no longer commit. The same due time starts again.</summary>
+    /// <param name="name">The job's name.</param>
+    /// <param name="fencingToken">The attempt that the operator has seen, or null for the current one.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public Task<JobOperationResult> CancelRunAsync(string name, long? fencingToken, CancellationToken cancellationToken) =>
+        ChangeAsync(name, job => PlanCancel(job, fencingToken ??= job.StateRevision), cancellationToken);
+
+    /// <summary>Deletes a job that no replica has registered.</summary>
+    public Task<JobOperationResult> RemoveAsync(string name, CancellationToken cancellationToken) =>
+        ChangeAsync(name, PlanRemoval, cancellationToken);
+
+    private static ChangePlan PlanPause(JobSnapshot job) => Accept(
+        Transaction.Always(Operation.Put(job.Keys.PausedKey, "")),
+        $"The job '{job.Keys.Name}' is paused.{(job.IsRunning ? " The run in progress continues unless you cancel it." : "")}",
+        job.LegacyReplicaCount == 0 ? null : $"{DescribeOldReplicas(job)} An old replica will ignore the pause, and may run the job.");
+
+    private ChangePlan PlanRun(JobSnapshot job)
+    {
+        string name = job.Keys.Name;
+        if (job.Replicas.Length == 0)
+            return Refuse($"No replica has the job '{name}', so it cannot run. Start a replica that registers it.");
+        if (job.State is not { } state)
+            return Refuse(job.Problem ?? $"The job '{name}' is still starting. Try again.");
+        if (job.IsPaused)
+            return Refuse($"The job '{name}' is paused. Resume it first.");
+        if (job.RunsOnLegacyReplica)
+            return Refuse($"An old replica, with RaftKv 0.3, runs the job '{name}', and would ignore the request. Upgrade that replica first.");
+        string? warning = job.LegacyReplicaCount == 0
+            ? null
+            : $"{DescribeOldReplicas(job)} If an old replica takes over, it will ignore the request.";
+        if (state.NextRetry is not null)
+            return Accept(ReplaceState(job, state.WithRetry(null)), $"The failed run of the job '{name}' is retried now.", warning);
+        if (job.TriggerDueTime is not null)
+            return Accept(null, $"An extra run of the job '{name}' is already requested.", warning);
+        return Accept(
+            Transaction.When(Compare.ModRevision(job.Keys.TriggerKey).Equal(0), Compare.ModRevision(job.Keys.StateKey).Equal(job.StateRevision))
+                .Then(Operation.Put(job.Keys.TriggerKey, JobKeys.FormatTime(ChooseDueTime(state, job.FindSchedule())))),
+            $"The job '{name}' runs {(state.Unfinished is null ? "now" : "after the run in progress")}.", warning);
+    }
+
+    // Jobs use the due time as an idempotency key, so an extra run needs one of its own, even if the clock is coarse or stands still.
+    private DateTimeOffset ChooseDueTime(JobState state, JobSchedule? schedule)
+    {
+        DateTimeOffset due = clock.GetUtcNow();
+        if (state.LastRun?.DueTime is { } lastDue && lastDue >= due && lastDue - due < JobState.ClockTolerance)
+            due = lastDue.AddMilliseconds(1);
+        return schedule?.NextDue(due.AddTicks(-1)) == due ? due.AddMilliseconds(1) : due;
+    }
+
+    private static ChangePlan PlanCancel(JobSnapshot job, long fencingToken)
+    {
+        if (!job.IsRunning)
+            return Refuse(job.Problem ?? $"The job '{job.Keys.Name}' has no run in progress.");
+        if (job.StateRevision != fencingToken)
+            return Refuse($"That run of the job '{job.Keys.Name}' has already ended, and another one is in progress.");
+        Transaction fence = ReplaceState(job, job.State! with { Attempt = null });
+        string message = $"The run of the job '{job.Keys.Name}' is canceled. It starts again{(job.IsPaused ? " when you resume the job" : "")}.";
+        if (!job.RunsOnLegacyReplica)
+            return Accept(fence, message);
+        // Release 0.3 cancels its token only when it loses its registration.
+        return Accept(
+            fence.Then(Operation.Delete(KeyRange.Single(job.Replicas[0].Key))), message,
+            "An old replica, with RaftKv 0.3, has the run. The next attempt may start before that replica notices. "
+            + "If the run ignores its cancellation token, that replica does not run the job again until you restart it.");
+    }
+
+    private static ChangePlan PlanRemoval(JobSnapshot job) => job.Replicas.Length > 0
+        ? Refuse($"A replica still has the job '{job.Keys.Name}', and would create it again. Remove the call to AddJob first, or pause the job.")
+        : Accept(
+            Transaction.When(Compare.ModRevision(job.Keys.All).Less(job.Revision + 1)).Then(Operation.Delete(job.Keys.All)),
+            $"The job '{job.Keys.Name}' is removed.");
+
+    private static string DescribeOldReplicas(JobSnapshot job) =>
+        $"RaftKv 0.3 runs on {job.LegacyReplicaCount} of the job's {job.Replicas.Length} replicas.";
+
+    private static Transaction ReplaceState(JobSnapshot job, JobState state) =>
+        Transaction.When(Compare.ModRevision(job.Keys.StateKey).Equal(job.StateRevision)).Then(
+            Operation.Put(job.Keys.StateKey, state.Serialize(), null));
+
+    private static ChangePlan Accept(Transaction? write, string message, string? warning = null) =>
+        new(write, new(JobOperationOutcome.Done, message, warning));
+
+    private static ChangePlan Refuse(string reason) => new(null, new JobOperationResult(JobOperationOutcome.Refused, reason));
+
+    private async Task<JobOperationResult> ChangeAsync(string name, Func<JobSnapshot, ChangePlan> decide, CancellationToken cancellationToken)
+    {
+        for (int attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            JobSnapshot job = await JobSnapshot.ReadAsync(store, new JobKeys(name), cancellationToken).ConfigureAwait(false);
+            if (!job.Exists || name.Contains('/', StringComparison.Ordinal))
+                return new JobOperationResult(JobOperationOutcome.NotFound, $"There is no job named '{name}'.");
+            ChangePlan plan = decide(job);
+            if (plan.Write is null || await store.TryCommitAsync(plan.Write, cancellationToken).ConfigureAwait(false) is null or { Succeeded: true })
+                return plan.Result;
+        }
+        return new JobOperationResult(
+            JobOperationOutcome.Refused, $"The job '{name}' kept changing during the operation, so nothing was done. Try again.");
+    }
+
+    private sealed record ChangePlan(Transaction? Write, JobOperationResult Result);
+}

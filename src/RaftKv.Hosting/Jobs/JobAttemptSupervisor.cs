@@ -1,0 +1,89 @@
+using System.Runtime.ExceptionServices;
+using Microsoft.Extensions.Logging;
+using RaftKv.Coordination;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Hosting.Jobs;
+
+/// <summary>Calls a job's code, cancels it when it must end, and abandons it if it does not return.</summary>
+/// <param name="store">The store.</param>
+/// <param name="job">The job.</param>
+/// <param name="work">The application's code.</param>
+/// <param name="clock">The application's clock, for the timeout.</param>
+/// <param name="logger">The log.</param>
+internal sealed class JobAttemptSupervisor(
+    IKeyValueStore store, JobDefinition job, Func<JobRun, CancellationToken, Task> work, TimeProvider clock, ILogger logger)
+{
+    private static readonly TimeSpan CancelGracePeriod = TimeSpan.FromSeconds(5);
+
+    // Longer, because an attempt that has lost its registration can still commit if no other replica has taken over.
+    private static readonly TimeSpan LeaseLostGracePeriod = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+
+    private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
+
+    /// <summary>Returns if the job's code has returned, and otherwise throws the reason why it has not.</summary>
+    /// <param name="attempt">The attempt.</param>
+    /// <param name="lease">The lease of this replica's registration.</param>
+    /// <param name="onSnapshot">Receives the job's keys when they change during the attempt.</param>
+    /// <param name="stopping">Canceled when the application stops.</param>
+    public async Task RunAsync(JobAttempt attempt, HeldLease lease, Action<JobSnapshot> onSnapshot, CancellationToken stopping)
+    {
+        using CancellationTokenSource done = new();
+        TaskCompletionSource leaseLost = new();
+        using CancellationTokenRegistration onLeaseEnded = lease.EndedToken.Register(() =>
+        {
+            attempt.Cancel();
+            leaseLost.SetResult();
+        });
+        Task timedOut = Task.Delay(job.Timeout ?? Timeout.InfiniteTimeSpan, clock, done.Token);
+        Task fenced = WaitUntilFencedAsync(attempt.Run.FencingToken, onSnapshot, done.Token);
+        attempt.Start(work, Scheduler.Of(_storeClock));
+        Task first = await Task.WhenAny(attempt.Completion, leaseLost.Task, timedOut, fenced).ConfigureAwait(false);
+        done.Cancel();
+        if (first != attempt.Completion)
+            await CancelAsync(attempt, first == leaseLost.Task ? LeaseLostGracePeriod : CancelGracePeriod, stopping).ConfigureAwait(false);
+
+        Exception? failure = attempt.Completion.IsCompleted ? await attempt.Completion.ConfigureAwait(false) : new OperationCanceledException();
+        if (first == fenced)
+        {
+            await fenced.ConfigureAwait(false);
+            throw new OperationCanceledException("The run was canceled.", failure);
+        }
+        if (first == timedOut && failure is not null)
+            throw new TimeoutException($"The run did not finish within its timeout of {job.Timeout:c}.", failure);
+        if (failure is not null)
+            ExceptionDispatchInfo.Throw(failure);
+    }
+
+    private async Task CancelAsync(JobAttempt attempt, TimeSpan grace, CancellationToken stopping)
+    {
+        attempt.Cancel();
+        // During shutdown, the host decides how long the job may take.
+        Task graceTimer = stopping.IsCancellationRequested ? attempt.Completion : Task.Delay(grace, _storeClock, CancellationToken.None);
+        if (await Task.WhenAny(attempt.Completion, graceTimer).ConfigureAwait(false) != attempt.Completion)
+            JobLog.Abandoned(logger, job.Name, attempt.Run.DueTime, grace);
+    }
+
+    // Returns when someone else has written or deleted the state, so that the attempt can no longer commit.
+    private async Task WaitUntilFencedAsync(long fencingToken, Action<JobSnapshot> onSnapshot, CancellationToken done)
+    {
+        for (long seenRevision = fencingToken; !done.IsCancellationRequested;)
+        {
+            try
+            {
+                await KeyChangeWaiter.WaitForChangeAsync(store, job.Keys.All, seenRevision, onlyDeletes: false, done).ConfigureAwait(false);
+                JobSnapshot found = await JobSnapshot.ReadAsync(store, job.Keys, done).ConfigureAwait(false);
+                onSnapshot(found);
+                if (found.StateRevision != fencingToken)
+                    return;
+                seenRevision = found.Revision;
+            }
+            catch (RaftKvException)
+            {
+                // A short outage must not end the run. A lasting one ends the registration, and the scheduler reports it.
+                await Task.Delay(RetryInterval, _storeClock, CancellationToken.None).ConfigureAwait(false);
+            }
+        }
+    }
+}

@@ -1,0 +1,56 @@
+using System.Xml.Linq;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+using RaftKv.Transactions;
+
+namespace RaftKv.Hosting.Protection;
+
+/// <summary>Stores the data protection keys in the cluster, so that every replica can read what another replica protects.</summary>
+/// <remarks>
+/// A replica that finds no usable key creates one, reads the keys again, and caches them for a day. If two replicas did that at once, the first would
+/// miss the second one's key. The write is therefore conditional: only one replica stores its key, and the other finds that key when it reads again.
+/// </remarks>
+internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string prefix, TimeProvider time) : IXmlRepository
+{
+    // Data protection uses a key this long before its activation date.
+    private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(5);
+
+    // A key that is stored more than this long after the last read is assumed to be created explicitly by the application, and is always stored.
+    private static readonly TimeSpan AutoCreationWindow = TimeSpan.FromMinutes(1);
+
+    private ReadStamp? _lastReadWithoutKey;
+
+    public IReadOnlyCollection<XElement> GetAllElements()
+    {
+        (XElement[] elements, long revision) = Read();
+        _lastReadWithoutKey = Array.Exists(elements, IsActiveKey) ? null : new ReadStamp(revision, time.GetTimestamp());
+        return elements;
+    }
+
+    public void StoreElement(XElement element, string friendlyName)
+    {
+        ArgumentNullException.ThrowIfNull(element);
+        string key = prefix + (string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName);
+        string value = element.ToString(SaveOptions.DisableFormatting);
+        if (Interlocked.Exchange(ref _lastReadWithoutKey, null) is { } read && time.GetElapsedTime(read.Timestamp) < AutoCreationWindow
+            && IsActiveKey(element))
+        {
+            Transaction putIfUnchanged = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(read.Revision + 1))
+                .Then(Operation.Put(key, value));
+            if (store.TransactAsync(putIfUnchanged).AsTask().GetAwaiter().GetResult().Succeeded || Array.Exists(Read().Elements, IsActiveKey))
+                return;
+        }
+        store.PutAsync(key, value).AsTask().GetAwaiter().GetResult();
+    }
+
+    private (XElement[] Elements, long Revision) Read()
+    {
+        RangeResult found = store.RangeAsync(KeyRange.Prefix(prefix)).AsTask().GetAwaiter().GetResult();
+        return ([.. found.Items.Select(pair => XElement.Parse(pair.ValueText))], found.Revision);
+    }
+
+    private bool IsActiveKey(XElement element) => element.Name == "key"
+        && (DateTimeOffset?)element.Element("activationDate") <= time.GetUtcNow() + ClockSkew
+        && (DateTimeOffset?)element.Element("expirationDate") > time.GetUtcNow();
+
+    private sealed record ReadStamp(long Revision, long Timestamp);
+}

@@ -1,0 +1,95 @@
+using System.Runtime.CompilerServices;
+using System.Text.RegularExpressions;
+using RaftKv.Coordination;
+using RaftKv.Watch;
+
+namespace RaftKv.Hosting.Running;
+
+/// <summary>
+/// An election whose name may contain assembly versions, as the full name of a generic type does. There is one leader across all versions.
+/// </summary>
+/// <remarks>
+/// Instances campaign under the name without versions. Release 4ad1ca47 campaigns under the name with its own versions. The winner therefore also
+/// wins every existing versioned election before it leads, and steps down when a new one appears.
+/// </remarks>
+internal sealed class CrossVersionElection(IKeyValueStore store, string name, ReadOnlyMemory<byte> value, HoldOptions options)
+{
+    private const string AssemblyVersionPattern = @", Version=[\d.]+, Culture=[\w-]+, PublicKeyToken=\w+";
+
+    private readonly string _unversionedName = WithoutVersions(name);
+
+    private KeyRange VersionedKeys => KeyRange.Prefix(name[..Regex.Match(name, AssemblyVersionPattern).Index]);
+
+    /// <inheritdoc cref="Elections.LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
+    public IAsyncEnumerable<Leadership> LeadAsync(CancellationToken stopping) =>
+        _unversionedName == name ? store.Elections.LeadAsync(name, value, options, stopping) : LeadAcrossVersionsAsync(stopping);
+
+    private static string WithoutVersions(string name) => Regex.Replace(name, AssemblyVersionPattern, "");
+
+    private async IAsyncEnumerable<Leadership> LeadAcrossVersionsAsync([EnumeratorCancellation] CancellationToken stopping)
+    {
+        await foreach (Leadership unversioned in store.Elections.LeadAsync(_unversionedName, value, options, stopping).ConfigureAwait(false))
+        {
+            RangeResult contenders = await store.RangeAsync(VersionedKeys, cancellationToken: CancellationToken.None).ConfigureAwait(false);
+            string[] names = [.. contenders.Items.Select(ElectionOf).OfType<string>().Prepend(name).Distinct()];
+            using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(unversioned.Lost);
+            Task watching = CancelOnNewElectionAsync(names, contenders.Revision, cancellation);
+            try
+            {
+                await foreach (Leadership leadership in WinAllAsync(names, cancellation.Token).ConfigureAwait(false))
+                    yield return leadership;
+            }
+            finally
+            {
+                await cancellation.CancelAsync().ConfigureAwait(false);
+                await watching.ConfigureAwait(false);
+            }
+        }
+    }
+
+    // Wins the elections in order, and yields at most one leadership. Losing an election cancels the later ones, so the last leadership ends if any
+    // is lost. The last one also has the highest fencing token.
+    private async IAsyncEnumerable<Leadership> WinAllAsync(string[] names, [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        await foreach (Leadership leadership in store.Elections.LeadAsync(names[0], value, options, cancellation).ConfigureAwait(false))
+        {
+            if (names.Length == 1)
+            {
+                yield return leadership;
+                yield break;
+            }
+
+            await foreach (Leadership last in WinAllAsync(names[1..], leadership.Lost).ConfigureAwait(false))
+                yield return last;
+            yield break;
+        }
+    }
+
+    private async Task CancelOnNewElectionAsync(string[] names, long revision, CancellationTokenSource cancellation)
+    {
+        try
+        {
+            WatchOptions watch = new() { FromRevision = revision + 1, ExcludeDeletes = true };
+            await foreach (WatchBatch batch in store.WatchAsync(VersionedKeys, watch, cancellation.Token).ConfigureAwait(false))
+            {
+                if (batch.Events.Any(change => ElectionOf(change.Current!) is { } election && !names.Contains(election)))
+                    return;
+            }
+        }
+        catch (Exception e) when (e is CompactedException || (e is OperationCanceledException && cancellation.IsCancellationRequested))
+        {
+            // The leadership ends, and the next one lists the elections again.
+        }
+        finally
+        {
+            await cancellation.CancelAsync().ConfigureAwait(false);
+        }
+    }
+
+    // Returns the contender's election if it is a versioned variant of this one, or null. A contender's key is the election's name, a slash and a
+    // lease ID.
+    private string? ElectionOf(KeyValue contender) => contender.Lease != 0 && contender.KeyText.LastIndexOf('/') is > 0 and var slash
+        && contender.KeyText[..slash] is var election && election != _unversionedName && WithoutVersions(election) == _unversionedName
+            ? election
+            : null;
+}

@@ -1,0 +1,129 @@
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace RaftKv.Hosting.Running;
+
+/// <summary>Starts opening a store before the application's other services start, and closes it after all of them have stopped.</summary>
+internal sealed class StoreLifetimeService(
+    KeyValueStore store, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> hostOptions, ILogger logger)
+    : BackgroundService, IHostedLifecycleService
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan StartupWaitMax = TimeSpan.FromSeconds(10);
+
+    private Task? _openTask;
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        BeginOpen();
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>Also starts opening the store, because not every host calls the methods of <see cref="IHostedLifecycleService"/>.</remarks>
+    public override Task StartAsync(CancellationToken cancellationToken)
+    {
+        BeginOpen();
+        return base.StartAsync(cancellationToken);
+    }
+
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        // Callbacks run sequentially, newest first. Registering late makes this one run before any that block.
+        lifetime?.ApplicationStopping.Register(PrepareStop);
+        return Task.CompletedTask;
+    }
+
+    public Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        PrepareStop();
+        // The caller of StopAsync may allow less time than ShutdownTimeout.
+        cancellationToken.Register(store.EndGracePeriod);
+        return Task.CompletedTask;
+    }
+
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(cancellationToken).ConfigureAwait(false);
+        if (lifetime is null)
+            await store.DisposeAsync().ConfigureAwait(false);
+    }
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    // The host's BackgroundServiceExceptionBehavior decides whether an exception from this method stops the application.
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        try
+        {
+            await _openTask!.WaitAsync(stoppingToken).ConfigureAwait(false);
+            await store.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+        {
+            // The application is stopping.
+        }
+        catch (Exception failure) when (hostOptions.Value.BackgroundServiceExceptionBehavior == BackgroundServiceExceptionBehavior.StopHost)
+        {
+            // Set a nonzero exit code, because a process supervisor would not restart a process that exits with 0.
+            if (Environment.ExitCode == 0)
+                Environment.ExitCode = 1;
+            if (lifetime is null)
+                throw;
+            // Let startup finish first, because a canceled startup throws from Main. The wait is bounded, because startup may itself be waiting for
+            // the store.
+            using (CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
+                await Task.Delay(StartupWaitMax, TimeProvider.System, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (failure is not RaftKvException || !_openTask!.IsFaulted)
+                throw;
+            // Stop without throwing. The reason is already logged, and the host would log it twice more with a stack trace.
+            lifetime.StopApplication();
+        }
+    }
+
+    // Starts the leadership handover early, because the web server drains its requests first, which may last until the process is killed.
+    private void PrepareStop() => _ = store.PrepareStopAsync(hostOptions.Value.ShutdownTimeout);
+
+    private void BeginOpen()
+    {
+        if (_openTask is not null)
+            return;
+        if (options.InMemory)
+            HostingLog.InMemory(logger, options.SectionPath);
+        _openTask = OpenAsync();
+        // Close the store at ApplicationStopped, the only event after all services have stopped. Services may stop concurrently, even in
+        // StoppedAsync. The store's stop timeout bounds the wait.
+        lifetime?.ApplicationStopped.Register(() => store.DisposeAsync().AsTask().GetAwaiter().GetResult());
+    }
+
+    private async Task OpenAsync()
+    {
+        for (string? loggedMessage = null; !store.Completion.IsCompleted;)
+        {
+            try
+            {
+                await store.StartAsync().ConfigureAwait(false);
+                HostingLog.Opened(logger, store.Status.NodeId, store.Status.Revision);
+                return;
+            }
+            catch (RaftKvException closed) when (closed.Error == RaftKvError.Stopped)
+            {
+                // The application has stopped meanwhile.
+                return;
+            }
+            catch (RaftKvException failure) when (options.KeepsTrying)
+            {
+                if (failure.Message != loggedMessage)
+                    HostingLog.TriesAgain(logger, failure.Message);
+                loggedMessage = failure.Message;
+                await Task.WhenAny(Task.Delay(RetryDelay, options.TimeProvider), store.Completion).ConfigureAwait(false);
+            }
+            catch (RaftKvException failure)
+            {
+                HostingLog.NotOpened(logger, failure.Message);
+                throw;
+            }
+        }
+    }
+}

@@ -1,0 +1,180 @@
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
+using RaftKv.Watch;
+
+namespace RaftKv.Hosting.Settings;
+
+/// <summary>Loads the keys under a prefix into the configuration, and keeps them up to date.</summary>
+internal sealed class LiveSettingsWatcher(
+    IKeyValueStore store, string prefix, ValidatingSettingsPublisher filter, SettingsCatchUpTracker progress, ILogger logger,
+    CancellationToken appStarted)
+    : BackgroundService
+{
+    // How many earlier versions of a key are searched for a valid value.
+    private const int FallbackVersionsMax = 100;
+
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan StartupWaitMax = TimeSpan.FromSeconds(5);
+
+    private readonly KeyRange _keys = KeyRange.Prefix(prefix);
+
+    // The invalid values that were already handled. This keeps each from being logged and looked up in the history again whenever another key
+    // changes.
+    private HashSet<(string Name, long Revision)> _reportedInvalid = [];
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        try
+        {
+            await RunAsync(stoppingToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            progress.MarkStopped();
+        }
+    }
+
+    private async Task RunAsync(CancellationToken stoppingToken)
+    {
+        TraceSuppressor.Suppress();
+        // Wait until startup has finished. Otherwise a bad value that is read at startup, such as the web server's addresses, would fail every start,
+        // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
+        using (CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(appStarted, stoppingToken))
+            await Task.Delay(StartupWaitMax, TimeProvider.System, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        while (true)
+        {
+            try
+            {
+                await LoadAndWatchAsync(stoppingToken).ConfigureAwait(false);
+            }
+            catch (CompactedException)
+            {
+                // The watch fell behind a compaction. Reload all settings.
+            }
+            catch (Exception error) when (stoppingToken.IsCancellationRequested || IsStoreStopped(error))
+            {
+                // The store logs why it stopped.
+                return;
+            }
+            catch (RaftKvException failure)
+            {
+                HostingLog.SettingsUnread(logger, failure.Message);
+                await Task.Delay(RetryDelay, TimeProvider.System, stoppingToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private bool IsStoreStopped(Exception failure) => !FailureClassifier.IsTransient(store, failure)
+        && failure is ObjectDisposedException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed };
+
+    // Starts with a serializable read. Stale settings are acceptable at first, and are available without a quorum.
+    private async Task LoadAndWatchAsync(CancellationToken stoppingToken)
+    {
+        RangeResult found = await store.RangeAsync(_keys, new RangeOptions { Serializable = true }, stoppingToken).ConfigureAwait(false);
+        Dictionary<string, KeyValue> pairs = [];
+        foreach (KeyValue pair in found.Items)
+            pairs[IdOf(pair.Key)] = pair;
+        await PublishAsync(pairs, found.Revision, stoppingToken).ConfigureAwait(false);
+
+        WatchOptions watchOptions = new() { FromRevision = found.Revision + 1 };
+        await foreach (WatchBatch batch in store.WatchAsync(_keys, watchOptions, stoppingToken).ConfigureAwait(false))
+        {
+            foreach (WatchEvent change in batch.Events)
+            {
+                if (change.Current is { } current)
+                    pairs[IdOf(current.Key)] = current;
+                else
+                    pairs.Remove(IdOf(change.Key));
+            }
+            await PublishAsync(pairs, batch.Revision, stoppingToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task PublishAsync(Dictionary<string, KeyValue> pairs, long revision, CancellationToken stoppingToken)
+    {
+        Dictionary<string, KeyValue> settings = ByName(pairs);
+        Dictionary<string, Exception> refused = filter.PublishValid(ValuesOf(settings));
+        if (FindUnreported(settings, refused) is { Count: > 0 } invalid)
+        {
+            await FallBackAsync(new Dictionary<string, KeyValue>(pairs), invalid, stoppingToken).ConfigureAwait(false);
+            // Try again: a value may have been rejected only because it depends on a value that the fallback has now supplied.
+            refused = filter.PublishValid(ValuesOf(settings));
+        }
+        HashSet<(string, long)> reported = [];
+        foreach ((string name, Exception reason) in refused)
+        {
+            // The pair is null if the rejected change is a deletion.
+            KeyValue? pair = settings.GetValueOrDefault(name);
+            reported.Add((name, pair?.ModRevision ?? 0));
+            if (!_reportedInvalid.Contains((name, pair?.ModRevision ?? 0)))
+                HostingLog.SettingRefused(logger, pair?.KeyText ?? prefix + name.Replace(':', '/'), pair?.ModRevision ?? revision, reason.Message);
+        }
+        _reportedInvalid = reported;
+        progress.Advance(revision, pairs.Count);
+    }
+
+    private List<KeyValue> FindUnreported(Dictionary<string, KeyValue> settings, Dictionary<string, Exception> refused) =>
+    [
+        .. refused.Keys.Where(name => settings.TryGetValue(name, out KeyValue? pair) && !_reportedInvalid.Contains((name, pair.ModRevision)))
+            .Select(name => settings[name]),
+    ];
+
+    // Searches the history for the last valid value. This process may never have seen it: it may predate the start, or have arrived in the same batch
+    // as the invalid one.
+    private async Task FallBackAsync(Dictionary<string, KeyValue> pairs, List<KeyValue> invalid, CancellationToken stoppingToken)
+    {
+        for (int depth = 0; depth < FallbackVersionsMax; depth++)
+        {
+            bool hasFallback = false;
+            foreach (KeyValue pair in invalid)
+            {
+                KeyValue? older = await ReadPreviousVersionAsync(pair, stoppingToken).ConfigureAwait(false);
+                if (older is not null && !_reportedInvalid.Contains((NameOf(older), older.ModRevision)))
+                    (pairs[IdOf(pair.Key)], hasFallback) = (older, true);
+            }
+            // Remove keys that have no earlier version only as a last resort, because another key's older value may make them valid.
+            if (!hasFallback)
+            {
+                foreach (KeyValue first in invalid.Where(static pair => pair.Version == 1))
+                    hasFallback |= pairs.Remove(IdOf(first.Key));
+            }
+            if (!hasFallback)
+                return;
+            Dictionary<string, KeyValue> settings = ByName(pairs);
+            invalid = FindUnreported(settings, filter.PublishValid(ValuesOf(settings), isFallback: true));
+        }
+    }
+
+    private async ValueTask<KeyValue?> ReadPreviousVersionAsync(KeyValue pair, CancellationToken stoppingToken)
+    {
+        try
+        {
+            ReadOptions readOptions = new() { Serializable = true, Revision = pair.ModRevision - 1 };
+            return pair.Version == 1 ? null : await store.GetAsync(pair.Key, readOptions, stoppingToken).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is CompactedException or FutureRevisionException)
+        {
+            // The queried member does not have that revision.
+            return null;
+        }
+    }
+
+    // Configuration names are case-insensitive, and a slash in a key becomes a colon. If several keys map to one name, the last written wins.
+    private Dictionary<string, KeyValue> ByName(Dictionary<string, KeyValue> pairs)
+    {
+        Dictionary<string, KeyValue> settings = new(StringComparer.OrdinalIgnoreCase);
+        foreach (KeyValue pair in pairs.Values.OrderBy(static pair => pair.ModRevision).ThenBy(static pair => pair.KeyText, StringComparer.Ordinal))
+            settings[NameOf(pair)] = pair;
+        return settings;
+    }
+
+    private string NameOf(KeyValue pair) => pair.KeyText[prefix.Length..].Replace('/', ':');
+
+    // Uses base64, because different keys that are not valid UTF-8 can decode to the same text.
+    private static string IdOf(ReadOnlyMemory<byte> key) => Convert.ToBase64String(key.Span);
+
+    private static Dictionary<string, string> ValuesOf(Dictionary<string, KeyValue> settings) =>
+        settings.ToDictionary(static pair => pair.Key, static pair => pair.Value.ValueText, StringComparer.OrdinalIgnoreCase);
+}

@@ -1,0 +1,45 @@
+namespace RaftKv.Hosting.Settings;
+
+/// <summary>
+/// Tracks whether the live settings under a prefix have caught up with the store since startup. A rejected value counts as processed.
+/// </summary>
+internal sealed class SettingsCatchUpTracker(string? storeKey, string prefix)
+{
+    private volatile PublishedPosition? _published;
+    private volatile CatchUpTarget? _target;
+    private volatile bool _isDone;
+
+    public string? StoreKey => storeKey;
+
+    /// <summary>Records that all changes up to a revision are processed, and the number of keys at that revision.</summary>
+    public void Advance(long revision, int keyCount) => _published = new PublishedPosition(revision, keyCount);
+
+    /// <summary>Marks the feed as stopped, so that readiness no longer waits for it.</summary>
+    public void MarkStopped() => _isDone = true;
+
+    /// <summary>
+    /// Compares the progress with the store's state at the first call, so that constantly changing settings cannot delay readiness forever.
+    /// </summary>
+    public async ValueTask<bool> HasCaughtUpAsync(IKeyValueStore store, CancellationToken cancellationToken)
+    {
+        if (_isDone)
+            return true;
+        if (_target is not { } target)
+        {
+            RangeOptions options = new() { Serializable = true, KeysOnly = true };
+            RangeResult found = await store.RangeAsync(KeyRange.Prefix(prefix), options, cancellationToken).ConfigureAwait(false);
+            long lastPutRevision = found.Items.Select(static pair => pair.ModRevision).DefaultIfEmpty().Max();
+            _target = target = new CatchUpTarget(found.Revision, lastPutRevision, found.Items.Count);
+        }
+        // The watch skips writes to other keys, so it may never reach the target revision. It is enough to have seen the last put and to have the
+        // same number of keys, which proves that no deletion is missing.
+        if (_published is { } published
+            && (published.Revision >= target.Revision || (published.Revision >= target.LastPutRevision && published.KeyCount == target.KeyCount)))
+            _isDone = true;
+        return _isDone;
+    }
+
+    private sealed record PublishedPosition(long Revision, int KeyCount);
+
+    private sealed record CatchUpTarget(long Revision, long LastPutRevision, int KeyCount);
+}

@@ -1,0 +1,67 @@
+using System.Net;
+using RaftKv.Node;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Hosting.Setup;
+
+/// <summary>Reserves one of the default data directories for a store, when several instances share a machine and a working directory.</summary>
+/// <remarks>
+/// The store locks its directory only when it opens, so two instances that start together could choose the same one. The reservation therefore takes
+/// its own lock, in the folder <c>.slots</c> next to the directories.
+/// </remarks>
+internal sealed class DataDirectoryReservation(string path, IStorageDirectory? folder, IDisposable? slotLock) : IDisposable
+{
+    public string Path => path;
+
+    /// <summary>
+    /// Returns the number of default directories to choose from. It is the number of peers if all are loopback addresses and no directory is
+    /// configured, and otherwise 0.
+    /// </summary>
+    public static int CandidateCount(RaftKvOptions options)
+    {
+        string[] peers = (options.Peers ?? "").Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+        return options is { DataDirectory: null, Storage: null } && peers.All(IsLoopback) ? peers.Length : 0;
+    }
+
+    /// <summary>Reserves the first free directory of <c>name-1</c>, <c>name-2</c> and so on. Returns null if all are in use.</summary>
+    /// <param name="firstPath">The default directory, whose name ends with <c>-1</c>.</param>
+    /// <param name="count">The number of directories to try.</param>
+    public static DataDirectoryReservation? Reserve(string firstPath, int count) => Enumerable.Range(1, count)
+        .Select(number => TryReserve($"{firstPath[..firstPath.LastIndexOf('-')]}-{number}")).FirstOrDefault(static slot => slot is not null);
+
+    public void Dispose()
+    {
+        slotLock?.Dispose();
+        folder?.Dispose();
+    }
+
+    private static DataDirectoryReservation? TryReserve(string path)
+    {
+        (IStorageDirectory? folder, IDisposable? slotLock) = (null, null);
+        try
+        {
+            folder = OsDirectory.Open(System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots", System.IO.Path.GetFileName(path)));
+            slotLock = folder.Lock();
+
+            // Check the directory's own lock too, because an earlier release or a tool uses a directory without reserving its slot.
+            using IStorageDirectory data = OsDirectory.Open(path);
+            data.Lock().Dispose();
+            return new DataDirectoryReservation(path, folder, slotLock);
+        }
+        catch (StorageException e)
+        {
+            slotLock?.Dispose();
+            folder?.Dispose();
+
+            // Do not skip an unusable directory, because it may hold data. The store then reports why it cannot open the directory.
+            return e is StorageLockedException ? null : new DataDirectoryReservation(path, null, null);
+        }
+    }
+
+    private static bool IsLoopback(string entry) => MemberEndPoint.TryParse(entry, out EndPoint? address) && address switch
+    {
+        IPEndPoint ip => IPAddress.IsLoopback(ip.Address),
+        _ => ((DnsEndPoint)address).Host.Equals("localhost", StringComparison.OrdinalIgnoreCase),
+    };
+}

@@ -1,0 +1,11 @@
+namespace RaftKv.Node.Discovery;
+
+/// <summary>The kind of a <see cref="PeerFinder"/> log message.</summary>
+internal enum DiscoveryLogKind
+{
+    /// <summary>The node binds itself to a proposal, bootstraps, asks to join, or as the leader adds or moves a member.</summary>
+    Decided,
+
+    /// <summary>The node has no leader, and reports what it is waiting for.</summary>
+    Waits,
+}

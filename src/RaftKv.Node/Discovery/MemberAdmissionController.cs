@@ -1,0 +1,76 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Discovery;
+
+/// <summary>
+/// Runs on the leader. Adds the nodes that ask to join as learners, and keeps the recorded addresses up to date, one change at a time.
+/// </summary>
+internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost host, PeerConnectionPlanner connections)
+{
+    // A join request expires after this many ticks. A replica that still wants to join repeats its request sooner.
+    private const int JoinRequestLifetimeTicks = 30;
+    private const int RetryTicks = 5;
+
+    private readonly SortedList<NodeId, (string Address, long At)> _joinRequests = [];
+    private bool _isChanging;
+    private long _failedAt = PeerContact.NeverTick;
+
+    /// <summary>Records a join request from a non-member that has been reached at its address.</summary>
+    public void RecordJoinRequest(PeerReport joiner, long now)
+    {
+        if (joiner.Address.Length > 0 && _joinRequests.Count < PeerContactTable.CountMax)
+            _joinRequests[joiner.Node] = (joiner.Address, now);
+    }
+
+    public void OnChangeCompleted(bool succeeded, long now) => (_isChanging, _failedAt) = (false, succeeded ? PeerContact.NeverTick : now);
+
+    public void Step(RaftStatus status, string ownAddress, long now)
+    {
+        if (status.Role != Role.Leader)
+            _joinRequests.Clear();
+        else if (!_isChanging && now - _failedAt >= RetryTicks && !TryUpdateAddress(self, ownAddress, status.Configuration)
+            && !TryAdmitNext(status.Configuration, now))
+            UpdatePeerAddresses(status.Configuration);
+    }
+
+    private bool TryAdmitNext(Configuration members, long now)
+    {
+        while (_joinRequests.Count > 0)
+        {
+            (NodeId node, (string address, long requestedAt)) = _joinRequests.MinBy(static joiner => joiner.Value.At);
+            _joinRequests.Remove(node);
+            if (members.IsMember(node) || now - requestedAt >= JoinRequestLifetimeTicks)
+                continue;
+            SubmitChange(
+                MembershipChange.AdmitAsLearner(node, address), $"Adding {PeerFormatter.FormatMember(node, address)} as a learner at its request.");
+            return true;
+        }
+
+        return false;
+    }
+
+    private void UpdatePeerAddresses(Configuration members)
+    {
+        foreach (NodeId member in members.Members())
+        {
+            if (member != self && host.IsConnected(member) && TryUpdateAddress(member, connections.AddressOf(member), members))
+                return;
+        }
+    }
+
+    private bool TryUpdateAddress(NodeId member, string? address, Configuration members)
+    {
+        if (string.IsNullOrEmpty(address) || !members.IsMember(member) || members.AddressOf(member) == address)
+            return false;
+        SubmitChange(MembershipChange.ChangeAddress(member, address), $"Changing the address of member {member} to {address}, where it responds.");
+        return true;
+    }
+
+    private void SubmitChange(MembershipChange change, string message)
+    {
+        _isChanging = true;
+        host.Log(DiscoveryLogKind.Decided, message);
+        host.SubmitChange(change);
+    }
+}

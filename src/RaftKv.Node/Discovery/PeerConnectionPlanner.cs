@@ -1,0 +1,144 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Discovery;
+
+/// <summary>Decides which peers a node connects to, and at which addresses. A voter connects to all members, and a learner to the voters.</summary>
+/// <remarks>
+/// The configuration can change only with a quorum, so its addresses are only hints. An address at which a member was recently seen takes precedence.
+/// An open connection takes precedence over both, so that a copy of a member's directory cannot replace the member. An address that was in the data
+/// directory at startup is used only once it is verified, because the directory may be a copy from another deployment.
+/// </remarks>
+internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
+{
+    // How long an address at which a node was seen stays valid.
+    private const int SeenAddressLifetimeTicks = 50;
+
+    // How long a removed member stays connected. A leader that removes itself needs the acknowledgements, and a removed member should learn of its
+    // removal.
+    private const int RemovedMemberLingerTicks = 20;
+
+    // Bounds the connections that a sender with many node IDs can cause.
+    private const int TemporaryPeersMax = 16;
+
+    private readonly SortedList<NodeId, (string Address, long At)> _seenAddresses = [];
+
+    // Temporary peers, which the configuration does not require, each with the tick at which it expires.
+    private readonly SortedList<NodeId, long> _temporaryPeers = [];
+    private readonly SortedList<NodeId, string> _unverifiedAddresses =
+        new(host.Status.Configuration.Addresses.ToArray().Where(entry => entry.Node != self).ToDictionary(
+            entry => entry.Node, entry => entry.Address));
+
+    // Reused by each update, which usually finds no change.
+    private readonly SortedList<NodeId, string> _nextPeers = [];
+
+    private SortedList<NodeId, string> _peers = [];
+    private (Configuration? Members, bool TalksToAll) _requiredPeersSource;
+    private NodeId[] _requiredPeers = [];
+
+    /// <summary>The peers that are not contacted, because their recorded addresses are not verified and no others are known.</summary>
+    public IEnumerable<KeyValuePair<NodeId, string>> SkippedPeers =>
+        _unverifiedAddresses.Count == 0 ? [] : _unverifiedAddresses.Where(peer => _requiredPeers.Contains(peer.Key) && !_peers.ContainsKey(peer.Key));
+
+    /// <summary>The recorded addresses that date from before the start and are not verified.</summary>
+    public IReadOnlyCollection<KeyValuePair<NodeId, string>> UnverifiedAddresses => _unverifiedAddresses;
+
+    /// <summary>Whether a member's recorded address dates from before the start and is not verified.</summary>
+    public bool IsUnverified(NodeId member) => _unverifiedAddresses.ContainsKey(member);
+
+    /// <summary>Whether a peer is dialed at an address.</summary>
+    public bool HasPeerAt(string address) => _peers.Any(peer => peer.Value == address && peer.Key != self);
+
+    /// <summary>Verifies the recorded addresses that meet a condition.</summary>
+    public void MarkVerifiedWhere(Func<NodeId, string, bool> isVerified)
+    {
+        for (int index = _unverifiedAddresses.Count - 1; index >= 0; index--)
+        {
+            if (isVerified(_unverifiedAddresses.GetKeyAtIndex(index), _unverifiedAddresses.GetValueAtIndex(index)))
+                _unverifiedAddresses.RemoveAt(index);
+        }
+    }
+
+    /// <summary>Returns the address at which a peer is dialed, or null if the node is not a peer.</summary>
+    public string? AddressOf(NodeId peer) => _peers.GetValueOrDefault(peer);
+
+    /// <summary>Whether a connection to an address is open.</summary>
+    public bool IsConnectedAt(string address) => _peers.Any(peer => peer.Value == address && host.IsConnected(peer.Key));
+
+    /// <summary>A probe has reached a node of this deployment at an address.</summary>
+    public void RecordSeen(NodeId node, string address, long now)
+    {
+        if (node != self && address.Length > 0 && (_seenAddresses.Count < PeerContactTable.CountMax || _seenAddresses.ContainsKey(node)))
+            _seenAddresses[node] = (address, now);
+    }
+
+    /// <summary>Temporarily accepts a node that is not a peer. It may be the leader or a candidate of a newer configuration.</summary>
+    public void AddTemporaryPeer(NodeId node, string address, long now)
+    {
+        if (!_seenAddresses.ContainsKey(node))
+            RecordSeen(node, address, now);
+        if (node != self && (_temporaryPeers.Count < TemporaryPeersMax || _temporaryPeers.ContainsKey(node)))
+            _temporaryPeers[node] = now + SeenAddressLifetimeTicks;
+    }
+
+    /// <summary>Updates the transport's peers if they have changed.</summary>
+    public void Update(RaftStatus status, string ownAddress, long now)
+    {
+        Configuration members = status.Configuration;
+        UpdateRequiredPeers(members, connectsToAll: members.IsVoter(self) || status.Role == Role.Leader, now);
+        if (status.Leader != NodeId.None && status.Leader != self && !_requiredPeers.Contains(status.Leader))
+            _temporaryPeers[status.Leader] = now + SeenAddressLifetimeTicks;
+        MarkVerifiedWhere((node, address) => members.AddressOf(node) != address || _seenAddresses.GetValueOrDefault(node).Address == address);
+        RemoveExpired(_temporaryPeers, until => until <= now);
+        RemoveExpired(_seenAddresses, seen => now - seen.At >= SeenAddressLifetimeTicks);
+
+        _nextPeers.Clear();
+        foreach (NodeId peer in _temporaryPeers.Count == 0 ? _requiredPeers : [.. _requiredPeers, .. _temporaryPeers.Keys])
+        {
+            string? current = AddressOf(peer);
+            string? address = current is not null && host.IsConnected(peer) ? current
+                : _seenAddresses.TryGetValue(peer, out (string Address, long At) seen) ? seen.Address
+                : _unverifiedAddresses.ContainsKey(peer) ? current
+                : members.AddressOf(peer) ?? current;
+            if (address is not null)
+                _nextPeers[peer] = address;
+        }
+
+        if (ownAddress.Length > 0)
+            _nextPeers.Add(self, ownAddress);
+        if (!HasChanged())
+            return;
+        _peers = new(_nextPeers);
+        host.SetPeers(_peers);
+    }
+
+    private void UpdateRequiredPeers(Configuration members, bool connectsToAll, long now)
+    {
+        if (ReferenceEquals(members, _requiredPeersSource.Members) && connectsToAll == _requiredPeersSource.TalksToAll)
+            return;
+        NodeId[] requiredPeers = [.. members.Members().Where(member => member != self && (connectsToAll || members.IsVoter(member)))];
+        foreach (NodeId removed in _requiredPeers.Except(requiredPeers).Where(host.IsConnected))
+            _temporaryPeers[removed] = now + RemovedMemberLingerTicks;
+        (_requiredPeers, _requiredPeersSource) = (requiredPeers, (members, connectsToAll));
+    }
+
+    private bool HasChanged()
+    {
+        bool hasChanged = _nextPeers.Count != _peers.Count;
+        for (int index = 0; index < _nextPeers.Count && !hasChanged; index++)
+        {
+            hasChanged = _nextPeers.GetKeyAtIndex(index) != _peers.GetKeyAtIndex(index)
+                || _nextPeers.GetValueAtIndex(index) != _peers.GetValueAtIndex(index);
+        }
+        return hasChanged;
+    }
+
+    private static void RemoveExpired<T>(SortedList<NodeId, T> entries, Func<T, bool> isExpired)
+    {
+        for (int index = entries.Count - 1; index >= 0; index--)
+        {
+            if (isExpired(entries.GetValueAtIndex(index)))
+                entries.RemoveAt(index);
+        }
+    }
+}

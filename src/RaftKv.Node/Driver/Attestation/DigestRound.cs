@@ -1,0 +1,95 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>The digests that the leader has received for one slice at one log position.</summary>
+internal sealed class DigestRound(LogPosition position, ReadOnlyMemory<byte> sliceStart)
+{
+    private readonly SortedList<NodeId, ReadOnlyMemory<byte>> _digests = [];
+
+    public LogPosition Position { get; } = position;
+
+    public ReadOnlyMemory<byte> SliceStart { get; } = sliceStart;
+
+    /// <summary>The digest that a majority has reported. Empty until there is one.</summary>
+    public ReadOnlyMemory<byte> MajorityDigest { get; private set; }
+
+    /// <summary>Whether the lack of a majority has already been reported.</summary>
+    public bool IsDisputed { get; private set; }
+
+    /// <summary>Records a member's digest, replacing any earlier one.</summary>
+    /// <returns>
+    /// Whether a majority has newly formed. All digests are checked, because the voters may have changed since the others responded.
+    /// </returns>
+    public bool RecordDigest(NodeId member, ReadOnlyMemory<byte> digest, Configuration configuration)
+    {
+        _digests[member] = digest;
+        if (!MajorityDigest.IsEmpty)
+            return false;
+        foreach (ReadOnlyMemory<byte> reported in _digests.Values)
+        {
+            if (!reported.IsEmpty && IsMajority(reported.Span, configuration))
+                MajorityDigest = reported;
+        }
+        return !MajorityDigest.IsEmpty;
+    }
+
+    /// <summary>Returns true, once, when all voters that store data have responded and no digest has a majority.</summary>
+    public bool TryMarkDisputed(Configuration configuration)
+    {
+        if (IsDisputed || !MajorityDigest.IsEmpty || !HasAllDigests(configuration))
+            return false;
+        return IsDisputed = true;
+    }
+
+    /// <summary>Whether the digests differ, none has a majority, and some voters that store data have not responded yet.</summary>
+    public bool IsUndecided(Configuration configuration) => MajorityDigest.IsEmpty && CountDistinctDigests() > 1 && !HasAllDigests(configuration);
+
+    /// <summary>Lists each member's digest, for the log.</summary>
+    public string Describe() => string.Join(", ", _digests.Select(static reported => reported.Value.IsEmpty
+        ? $"member {reported.Key} cannot read its state"
+        : $"member {reported.Key} has {Convert.ToHexStringLower(reported.Value.Span[..Math.Min(8, reported.Value.Length)])}"));
+
+    /// <summary>Counts the given members that store data, which excludes witnesses.</summary>
+    public static int CountDataMembers(Configuration configuration, ReadOnlySpan<NodeId> members)
+    {
+        int count = 0;
+        foreach (NodeId member in members)
+            count += configuration.IsWitness(member) ? 0 : 1;
+        return count;
+    }
+
+    // A joint configuration requires a majority of both voter sets.
+    private bool IsMajority(ReadOnlySpan<byte> digest, Configuration configuration)
+    {
+        bool hasMajority = CountMatching(digest, configuration, configuration.Voters) > CountDataMembers(configuration, configuration.Voters) / 2;
+        return hasMajority && (!configuration.IsJoint
+            || CountMatching(digest, configuration, configuration.VotersOutgoing) > CountDataMembers(
+                configuration, configuration.VotersOutgoing) / 2);
+    }
+
+    private int CountMatching(ReadOnlySpan<byte> digest, Configuration configuration, ReadOnlySpan<NodeId> voters)
+    {
+        int count = 0;
+        foreach (NodeId voter in voters)
+        {
+            bool matches = !configuration.IsWitness(voter) && _digests.TryGetValue(voter, out ReadOnlyMemory<byte> reported)
+                && reported.Span.SequenceEqual(digest);
+            count += matches ? 1 : 0;
+        }
+        return count;
+    }
+
+    private bool HasAllDigests(Configuration configuration)
+    {
+        foreach (NodeId member in configuration.Members())
+        {
+            if (configuration.IsVoter(member) && !configuration.IsWitness(member) && !_digests.ContainsKey(member))
+                return false;
+        }
+        return true;
+    }
+
+    private int CountDistinctDigests() => _digests.Values.DistinctBy(static digest => Convert.ToHexString(digest.Span)).Count();
+}

@@ -1,0 +1,96 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Continuously compares the members' states, one slice at a time, to detect divergence (docs/internals/repair.md, "States that differ").
+/// </summary>
+internal sealed class StateDivergenceDetector
+{
+    private readonly DriverContext _context;
+    private readonly DigestRoundCoordinator _rounds;
+    private readonly LocalDigestVerifier _localDigests;
+    private int _rebuildCount;
+
+    public StateDivergenceDetector(DriverContext context, Configuration initialConfiguration)
+    {
+        _context = context;
+        _rounds = new DigestRoundCoordinator(context.Options, context.Transport, context.Observer);
+        _localDigests = new LocalDigestVerifier(context.Options, context.Transport);
+        _rebuildCount = context.Options.Rebuilds;
+        SetConfiguration(initialConfiguration);
+    }
+
+    /// <summary>The slice in which the local state differs from the majority's, or null.</summary>
+    public AttestedInput? DivergedSlice => _localDigests.DivergedSlice;
+
+    /// <summary>Damage that the state machine has reported, and that is to be repaired by a rebuild; null while there is none.</summary>
+    public StorageCorruptException? Damage { get; set; }
+
+    /// <summary>Whether the state has diverged or is damaged, so that no request may be served from it.</summary>
+    public bool IsStateUntrusted => DivergedSlice is not null || Damage is not null;
+
+    /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
+    public bool IsDisputed => _rounds.IsDisputed;
+
+    /// <summary>The number of rebuilds since the whole state last matched the majority's.</summary>
+    public int RebuildCount => _rebuildCount;
+
+    public void SetConfiguration(Configuration configuration) => _rounds.SetConfiguration(configuration);
+
+    public void Tick(LogFormat activeFormat)
+    {
+        DriverState state = _context.State;
+        _rounds.Tick(state.Tick, _context.Core, state.Applied, activeFormat);
+        _localDigests.Tick(_context.Core.Leader, state.Tick);
+    }
+
+    /// <summary>Handles a digest that the local state machine has computed.</summary>
+    public void OnLocalDigest(AttestedInput localDigest)
+    {
+        if (localDigest.Damage is { } damage)
+            _context.Observer.StateDamaged(localDigest.Position, damage);
+        _localDigests.Add(localDigest, _context.State.Leader, _context.State.Tick);
+        CompareWithMajority(localDigest.Position, _rounds.RecordLocalDigest(localDigest));
+    }
+
+    /// <summary>Handles a digest or a verdict from another member.</summary>
+    public void OnPeerDigest(NodeId from, AttestationNotice notice)
+    {
+        ReadOnlyMemory<byte> majorityDigest = notice is SliceNotice slice ? _rounds.RecordDigest(from, slice) : notice.Digest;
+        CompareWithMajority(notice.Position, majorityDigest);
+    }
+
+    /// <summary>Called after a snapshot has replaced the local state.</summary>
+    public void OnStateReplaced()
+    {
+        _localDigests.Reset();
+        Damage = null;
+    }
+
+    private void CompareWithMajority(LogPosition position, ReadOnlyMemory<byte> majorityDigest)
+    {
+        if (majorityDigest.IsEmpty)
+            return;
+        bool wasConsistent = DivergedSlice is null;
+        if (_localDigests.CompareWithMajority(position, majorityDigest.Span))
+            _context.Observer.StateConfirmed(position);
+        else if (wasConsistent && DivergedSlice is { } slice)
+            _context.Observer.StateDiverged(slice.Position, DescribeSlice(slice));
+        if (_rebuildCount == 0 || !_localDigests.IsFullyVerified)
+            return;
+        _rebuildCount = 0;
+        _context.Log.Trust();
+    }
+
+    /// <summary>Describes a slice by its start, in hexadecimal.</summary>
+    public static string DescribeSlice(AttestedInput slice)
+    {
+        const int bytesMax = 32;
+        ReadOnlySpan<byte> from = slice.From.Span;
+        string startText = from.IsEmpty ? "at the beginning" : $"at {Convert.ToHexStringLower(from[..Math.Min(bytesMax, from.Length)])}";
+        return slice.Damage is { } damage ? $"{startText} ({damage})" : startText;
+    }
+}

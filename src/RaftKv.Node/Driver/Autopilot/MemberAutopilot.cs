@@ -1,0 +1,142 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Each member's side of health reporting and automatic membership. Reports to the leader and keeps the leader's response. On the leader, it also
+/// runs a <see cref="LeaderAutopilot"/>.
+/// </summary>
+internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferManager leadershipTransfer, MembershipManager membership)
+{
+    private readonly NodeDriverOptions _options = context.Options;
+    private LeaderAutopilot? _leaderAutopilot;
+    private LeaderReport? _lastReport;
+    private bool _isDraining;
+    private bool _isStopping;
+    private bool _mayExit;
+
+    // The first and the last tick of the current period in which leaders' reports have arrived regularly.
+    private (long Since, long Last)? _leaderContactTicks;
+
+    // The learners that existed when a leader last reported that none could be promoted. The list outlives that leader: after a shutdown of the whole
+    // cluster, the last voter must not wait for learners that have exited.
+    private NodeId[]? _leavingLearners;
+
+    /// <summary>The cluster's health, or null until the current leader has reported it.</summary>
+    public ClusterHealth? Health => CurrentReport?.Health;
+
+    /// <summary>Whether this member is a spare, which means that no promotion to voter is pending. Always true with manual membership.</summary>
+    public bool IsSpareLearner => !HasAutomaticMembership || ReportForThisSession is { IsSpareLearner: true };
+
+    /// <summary>Whether a leader has allowed this member to stop, because it is not a voter or no other member can replace it as a voter.</summary>
+    public bool MayExit => !HasAutomaticMembership || _mayExit;
+
+    /// <summary>Whether this member's exit may cost the cluster its quorum, and waiting for a replacement could prevent that.</summary>
+    /// <remarks>The member also checks this locally, because the leader may be missing, newly elected or of an earlier release.</remarks>
+    public bool IsNeededForQuorum => CanHandOverVote && ReportForThisSession is not { HasQuorumWithoutMember: true };
+
+    /// <summary>Whether no handover is pending, either of this member's voter role or of the leadership.</summary>
+    public bool IsHandOverDone => !HasAutomaticMembership || (!CanHandOverVote && CurrentReport is { IsLeaderLeaving: false });
+
+    private bool HasAutomaticMembership => _options.Voters > 0;
+
+    private LeaderReport? CurrentReport => _lastReport?.Term == context.Core.Term && context.Core.Leader != NodeId.None ? _lastReport : null;
+
+    private LeaderReport? ReportForThisSession => CurrentReport?.Session == _options.Session ? CurrentReport : null;
+
+    private Configuration LatestConfiguration => membership.Configuration;
+
+    private bool CanHandOverVote
+    {
+        get
+        {
+            (Configuration latest, Configuration committed) = (LatestConfiguration, context.Core.ConfigurationAt(context.Core.Commit));
+            if (!HasAutomaticMembership || !(latest.IsVoter(_options.Self) || committed.IsVoter(_options.Self)))
+                return false;
+            bool isChanging = latest.IsJoint || committed.IsJoint || !(committed.Voters.IsEmpty || latest.Voters.SequenceEqual(committed.Voters));
+            return isChanging || latest.Voters.Length > _options.Voters || latest.Learners.ToArray().Except(_leavingLearners ?? []).Any();
+        }
+    }
+
+    private MemberReport LocalReport => new(
+        _options.Session, _isStopping || (_isDraining && LatestConfiguration.IsVoter(_options.Self)), _options.Zone)
+    {
+        IsDraining = _isDraining && !_isStopping,
+        Ordinal = _options.Ordinal,
+        UptimeInElectionTimeouts = (ushort)Math.Min(ushort.MaxValue, (context.State.Tick - InContactSince) / _options.ElectionTicks),
+    };
+
+    private long InContactSince =>
+        _leaderContactTicks is var (since, last) && context.State.Tick - last <= FailureDetector.FailoverElectionTimeouts * _options.ElectionTicks
+            ? since
+            : context.State.Tick;
+
+    /// <summary>Notifies the leader immediately that the application has begun to shut down but still uses the member.</summary>
+    public void OnDraining()
+    {
+        if (!HasAutomaticMembership)
+            leadershipTransfer.AttemptTransfer(context.Core);
+        else if (!_isDraining)
+            EnterShutdownPhase(ref _isDraining);
+    }
+
+    /// <summary>Notifies the leader immediately that a stop was requested, so that the leader does not promote this member.</summary>
+    public void OnStopping()
+    {
+        if (HasAutomaticMembership && !_isStopping)
+            EnterShutdownPhase(ref _isStopping);
+    }
+
+    public void OnReport(NodeId from, ReadOnlySpan<byte> bytes)
+    {
+        if (MemberReport.Decode(bytes) is { } memberReport)
+            GetLeaderAutopilot()?.RecordReport(from, memberReport);
+        else if (LeaderReport.Decode(bytes) is { } leaderReport && from == context.Core.Leader && leaderReport.Term == context.Core.Term)
+            ApplyReport(leaderReport);
+    }
+
+    public void Tick()
+    {
+        if (context.State.IsQuiesced)
+            return;
+        if (GetLeaderAutopilot() is { } leaderAutopilot)
+        {
+            leaderAutopilot.Tick(LocalReport);
+            ApplyReport(leaderAutopilot.LocalReport);
+            return;
+        }
+
+        // Report at every tick until the leader responds, and during a shutdown, because the policy waits for those reports. A zone can be reported
+        // later. With manual membership, report only to get the cluster's health in response.
+        bool isUrgent = HasAutomaticMembership && (ReportForThisSession is null || _isStopping || _isDraining);
+        if (isUrgent || (context.State.Tick % _options.ElectionTicks == 0 && (HasAutomaticMembership || Health is null)))
+            SendReport();
+    }
+
+    private LeaderAutopilot? GetLeaderAutopilot() => _leaderAutopilot = context.Core.Role != Role.Leader ? null
+        : _leaderAutopilot?.Term == context.Core.Term ? _leaderAutopilot
+        : new LeaderAutopilot(context, leadershipTransfer);
+
+    private void EnterShutdownPhase(ref bool phaseFlag)
+    {
+        phaseFlag = true;
+        context.Core.Wake();
+        SendReport();
+    }
+
+    private void ApplyReport(LeaderReport? report)
+    {
+        _lastReport = report;
+        _leaderContactTicks = (InContactSince, context.State.Tick);
+        _mayExit |= _isStopping && report is { MayExit: true } && report.Session == _options.Session;
+        if (HasAutomaticMembership && report is not null)
+            _leavingLearners = report.HasNoReplacementVoter ? LatestConfiguration.Learners.ToArray() : null;
+    }
+
+    private void SendReport()
+    {
+        if (context.Core.Leader != NodeId.None && context.Core.Leader != _options.Self)
+            context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.ChannelOf(_options.Group), LocalReport.Encode());
+    }
+}

@@ -1,0 +1,25 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>Lets the simulator check invariants and inject faults inside a running group. Production has no probe.</summary>
+internal interface INodeTestHooks
+{
+    /// <summary>Returns the state machine that committed commands are applied to.</summary>
+    IStateMachine Intercept(IStateMachine machine);
+
+    /// <summary>Called before each driver is created. Returns the observer that the driver reports to.</summary>
+    INodeObserver Intercept(INodeObserver observer, RaftCore core, NodeDriverOptions options);
+
+    /// <summary>Returns the memory limits that the core gets.</summary>
+    EntryLimits Intercept(in EntryLimits limits);
+
+    /// <summary>Called before a Ready is queued for the log.</summary>
+    void BeforePersist(Ready ready);
+
+    /// <summary>Called when a worker has finished something, before its result is queued for the loop.</summary>
+    void BeforePost(NodeInput input);
+
+    /// <summary>Called before the driver handles an input.</summary>
+    void BeforeHandle(NodeInput input);
+}

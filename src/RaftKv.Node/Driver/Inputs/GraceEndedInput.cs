@@ -1,4 +1,0 @@
-namespace RaftKv.Node.Driver;
-
-/// <summary>The host has run out of time for its shutdown, so the member no longer waits for others to drain.</summary>
-internal sealed class GraceEndedInput : NodeInput;

@@ -1,0 +1,296 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// This member's view of the group's membership. Executes change requests, detects this member's removal, and notifies removed members that are
+/// unaware of theirs.
+/// </summary>
+/// <remarks>
+/// A removed member no longer receives the log, so it rarely sees the entry that removes it. Instead, a member that receives a message from a
+/// non-member responds with the configuration, and a member without a leader asks for it. The response proves a removal only if its configuration is
+/// committed, and is newer than this member's last committed entry as a member. So a member that was never admitted, or is being admitted, is not
+/// misled by a peer that does not know of it yet.
+/// </remarks>
+internal sealed class MembershipManager(DriverContext context, RaftStatus initialStatus)
+{
+    // Bounds the memory that a sender with many node IDs can use. Nodes beyond the limit are notified later.
+    private const int NotifiedNodesMax = 64;
+
+    // Ticks between membership queries while no leader is known.
+    private const int QueryIntervalTicks = 10;
+
+    private readonly NodeDriverOptions _options = context.Options;
+    private readonly ConfigurationCommitNotifier _commitNotifier = new(context.Options, initialStatus, context.Core);
+    private readonly QuorumGuard _quorumGuard = new(context);
+    private readonly RequestQueue _requests = new(context.Options.RequestTicks);
+    private readonly List<MembershipInput> _pendingChanges = [];
+    private readonly SortedSet<NodeId> _nodesToNotify = [];
+    private LogIndex _configurationIndex = initialStatus.ConfigurationIndex;
+
+    // The last entry known to be committed at which this member belonged to the group; null when there is none.
+    private LogIndex? _admittedAt = context.Options.AdmittedAt;
+    private (LogIndex Commit, LogIndex Index, Role Role) _lastState;
+    private bool _hasReportedNotAdmitted;
+
+    /// <summary>The group's log format.</summary>
+    public LogFormatTracker Formats { get; } = new(initialStatus, context.Core);
+
+    /// <summary>Decides whether this member may bootstrap the group.</summary>
+    public BootstrapGate BootstrapGate { get; } = new(context, initialStatus);
+
+    /// <summary>The voters that have lost their data.</summary>
+    public WipedVoterTracker WipedVoters { get; } = new();
+
+    /// <summary>The configuration in effect, committed or not.</summary>
+    public Configuration Configuration { get; private set; } = initialStatus.Configuration;
+
+    /// <summary>The entry that holds <see cref="Configuration"/>.</summary>
+    public LogIndex ConfigurationIndex => _configurationIndex;
+
+    /// <summary>The number of pending change requests.</summary>
+    public int PendingCount => _requests.Count;
+
+    /// <summary>Whether the local configuration records this member with the given incarnation.</summary>
+    public bool IsIncarnationRecorded(long incarnation) => incarnation != 0 && Configuration.IncarnationOf(_options.Self) == incarnation;
+
+    /// <summary>Whether the current configuration is known to be committed.</summary>
+    public bool IsCommitted(LogIndex commit) => commit >= _configurationIndex;
+
+    /// <summary>Called when a new configuration takes effect.</summary>
+    public void OnConfigurationChanged(ConfigurationChanged changed)
+    {
+        (_configurationIndex, Configuration) = (changed.Index, changed.Configuration);
+        Formats.OnConfigurationChanged(changed);
+        _commitNotifier.OnConfigurationChanged(changed);
+    }
+
+    /// <summary>Reports a newly committed format or configuration.</summary>
+    public void ReportCommitted()
+    {
+        Formats.ActivateIfCommitted(context.Core.Commit, context.Observer);
+        _commitNotifier.NotifyIfCommitted();
+    }
+
+    public void Add(MembershipInput request, long nowTick, RaftCore core)
+    {
+        if (core.Role != Role.Leader && !IsInEffect(request, core))
+        {
+            request.Fail(CreateError(RaftKvError.NotLeader, $"Member {_options.Self} is not the leader.", WriteOutcome.NotApplied, core.Leader));
+            return;
+        }
+        _requests.Add(request, nowTick);
+        _pendingChanges.Add(request);
+        _lastState = default;
+    }
+
+    /// <summary>
+    /// Advances pending requests if the commit index, configuration or role has changed. Returns whether one of those three changed.
+    /// </summary>
+    public bool AdvanceRequests(RaftCore core)
+    {
+        (LogIndex, LogIndex, Role) state = (core.Commit, _configurationIndex, core.Role);
+        if (state == _lastState)
+            return false;
+        _lastState = state;
+        if (core.Commit > LogIndex.Zero && core.ConfigurationAt(core.Commit).IsMember(_options.Self))
+            _admittedAt = core.Commit;
+        foreach (MembershipInput request in _pendingChanges)
+            Advance(request, core);
+        _pendingChanges.RemoveAll(static request => request.IsCompleted);
+        return true;
+    }
+
+    /// <summary>Whether the current configuration is committed and removes this member.</summary>
+    public bool IsRemoved(LogIndex commit) =>
+        IsCommitted(commit) && IsRemovedBy(_configurationIndex, Configuration);
+
+    /// <summary>Whether the configuration committed at an index removes this member, which was admitted earlier.</summary>
+    public bool IsRemovedBy(LogIndex index, Configuration committed) =>
+        _options.Voters == 0 && _admittedAt is { } admitted && index > admitted && !committed.IsMember(_options.Self);
+
+    /// <summary>
+    /// Handles another node's membership notice. Returns true if it proves that this member was removed, and completes the requests that this
+    /// satisfies.
+    /// </summary>
+    public bool OnAnnouncement(NodeId from, MemberNotice announcement)
+    {
+        BootstrapGate.OnAnnouncement(from, announcement);
+        WipedVoters.OnAnnouncement(from, announcement, Configuration);
+        if (announcement.Index < _configurationIndex || (announcement.Index == _configurationIndex && !announcement.IsCommitted))
+            QueueAnnouncement(from);
+        bool isRemoved = announcement.Excludes(_options.Self) && IsRemovedBy(announcement.Index, announcement.Configuration)
+            && (announcement.Index > _configurationIndex || !Configuration.IsMember(_options.Self));
+        if (!isRemoved)
+            return false;
+        foreach (MembershipInput request in _pendingChanges)
+        {
+            if (request.Change.IsInEffect(announcement.Configuration, initialStatus.Formats.Max))
+                Succeed(request);
+        }
+        return true;
+    }
+
+    /// <summary>
+    /// Returns true, once, if this member is configured to bootstrap a group, but the group already exists and has never included it. The member then
+    /// waits to be added.
+    /// </summary>
+    public bool ShouldReportNotAdmitted(MemberNotice announcement)
+    {
+        bool shouldReport = _options.Voters == 0
+            && !_hasReportedNotAdmitted && _admittedAt is null && Configuration.IsMember(_options.Self) && announcement.Excludes(_options.Self);
+        _hasReportedNotAdmitted |= shouldReport;
+        return shouldReport;
+    }
+
+    /// <summary>Called for each message. A sender that is not a member is sent the configuration at the next tick.</summary>
+    public void OnMessageFrom(NodeId node)
+    {
+        if (!Configuration.IsMember(node))
+            QueueAnnouncement(node);
+    }
+
+    public void Tick(long nowTick, RaftCore core, Transport.ITransport transport)
+    {
+        while (_requests.PeekExpired(nowTick) is MembershipInput request)
+        {
+            WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
+            Fail(request, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
+        }
+        _pendingChanges.RemoveAll(static request => request.IsCompleted);
+        // Check pending requests on every tick, because the end of a leadership transfer and the voters' responses do not change _lastState.
+        if (_pendingChanges.Count > 0)
+            _lastState = default;
+        SendAnnouncements(nowTick, core.Leader, IsCommitted(core.Commit), transport);
+    }
+
+    /// <summary>Queries the members if there is no leader, and sends the configuration to nodes whose view is outdated.</summary>
+    public void SendAnnouncements(long nowTick, NodeId leader, bool isCommitted, Transport.ITransport transport)
+    {
+        bool shouldQuery = leader == NodeId.None && nowTick % QueryIntervalTicks == 0;
+        if (!shouldQuery && (_nodesToNotify.Count == 0 || !isCommitted))
+            return;
+        MemberNotice announcement = new(_options.Group, _configurationIndex, isCommitted, Configuration);
+        foreach (NodeId member in shouldQuery ? Configuration.Members() : [])
+        {
+            if (member != _options.Self)
+                _nodesToNotify.Add(member);
+        }
+        foreach (NodeId node in _nodesToNotify)
+            transport.SendMembers(node, announcement);
+        _nodesToNotify.Clear();
+    }
+
+    /// <summary>Fails all pending requests, because the node is stopping.</summary>
+    public void Stop(RaftKvException reason)
+    {
+        while (_requests.First is MembershipInput request)
+        {
+            WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
+            Fail(request, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
+        }
+        _pendingChanges.Clear();
+    }
+
+    private bool IsInEffect(MembershipInput request, RaftCore core) =>
+        IsCommitted(core.Commit) && request.Change.IsInEffect(Configuration, initialStatus.Formats.Max);
+
+    private void Advance(MembershipInput request, RaftCore core)
+    {
+        if (request.Change.IsInEffect(Configuration, initialStatus.Formats.Max))
+        {
+            if (IsCommitted(core.Commit))
+                Succeed(request);
+        }
+        else if (core.Role == Role.Leader)
+            Propose(request, core);
+        else if (!request.WasAppended)
+            Fail(request, RaftKvError.NotLeader, $"Member {_options.Self} is no longer the leader.", WriteOutcome.NotApplied, core.Leader);
+    }
+
+    private void QueueAnnouncement(NodeId node)
+    {
+        if (_nodesToNotify.Count < NotifiedNodesMax)
+            _nodesToNotify.Add(node);
+    }
+
+    private void Succeed(MembershipInput request)
+    {
+        _requests.Complete(request);
+        request.Succeed();
+    }
+
+    private void Propose(MembershipInput request, RaftCore core)
+    {
+        string? conflict = request.Change.IsFormatActivation ? DescribeUnsupportedFormat(core.Status) : request.Change.FindConflict(Configuration);
+        if (conflict is not null)
+        {
+            Refuse(request, conflict, core);
+            return;
+        }
+        if (!request.Change.IsFormatActivation && !IsAllowed(request, core))
+            return;
+        ChangeResult result =
+            request.Change.IsFormatActivation ? core.RaiseFormat() : core.ChangeMembership(request.Change.ToMemberChanges(), request.Change.Mode);
+        request.WasAppended |= result.Status == ChangeStatus.Appended;
+        if (result.Status == ChangeStatus.Refused)
+            Refuse(request, Describe(result.Error), core);
+    }
+
+    // A change waits until the previous one has finished, and is then checked against the resulting voters.
+    private bool IsAllowed(MembershipInput request, RaftCore core)
+    {
+        if (!IsCommitted(core.Commit) || Configuration.IsJoint || !ReferenceEquals(Configuration, core.Status.Configuration))
+        {
+            request.QuorumCheckStart = null;
+            return false;
+        }
+        if (_quorumGuard.AllowsChange(request, Configuration, out RaftKvException? refusal))
+            return true;
+        if (refusal is not null)
+            Fail(request, refusal.Error, refusal.Message, request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied, core.Leader);
+        return false;
+    }
+
+    // Describes the member that prevents activating this build's newest format, or returns null if none does.
+    private static string? DescribeUnsupportedFormat(RaftStatus status)
+    {
+        LogFormat newest = status.Formats.Max;
+        foreach (PeerStatus peer in status.Peers)
+        {
+            if (peer.Formats is not { } formats)
+                return $"Member {peer.Peer} is not connected, so its support for log format {newest} is unknown.";
+            if (!formats.Covers(newest))
+                return $"Member {peer.Peer} supports log format {formats}, not {newest}.";
+        }
+        return null;
+    }
+
+    private void Refuse(MembershipInput request, string reason, RaftCore core) =>
+        Fail(request, RaftKvError.MembershipRefused, reason, WriteOutcome.NotApplied, core.Leader);
+
+    private static string Describe(ChangeError error) => error switch
+    {
+        ChangeError.NoVoterLeft => "The change would leave no voter that stores data.",
+        ChangeError.InvalidMember => "A member ID must be 1 or more.",
+        ChangeError.WitnessHoldsNoData =>
+            "A witness has no data, so its role cannot change. Remove it, and add a member with an empty directory and a new ID.",
+        ChangeError.HoldsData =>
+            "The member cannot become a witness, because it stores data that others may lack. Remove it, and add a witness with an empty directory "
+            + "and a new ID.",
+        ChangeError.FormatNotSpoken => "The member's build does not support the active log format. Install a build that does.",
+        _ => $"The membership change is invalid: {error}.",
+    };
+
+    private void Fail(
+        MembershipInput request, RaftKvError error, string message, WriteOutcome outcome, NodeId leader, Exception? inner = null)
+    {
+        _requests.Complete(request);
+        request.Fail(CreateError(error, message, outcome, leader, inner));
+    }
+
+    private static RaftKvException CreateError(
+        RaftKvError error, string message, WriteOutcome outcome, NodeId leader, Exception? inner = null) =>
+        new(message, outcome, leader == NodeId.None ? null : leader, inner) { Error = error };
+}

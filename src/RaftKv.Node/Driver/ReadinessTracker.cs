@@ -1,0 +1,77 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Decides whether a member is ready, so that a rollout may stop the next one. A ready member serves requests, has caught up, and has its intended
+/// role.
+/// </summary>
+internal sealed class ReadinessTracker(DriverContext context, DriverComponents parts, StopCoordinator stopCoordinator)
+{
+    // Election timeouts without a leader after which the reason is logged.
+    private const int LogAfterElectionTimeouts = 3;
+
+    private const string NoLeaderMessage = "The member has no leader.";
+
+    private readonly CatchUpTracker _catchUp = parts.Requests.CatchUp;
+
+    // Stays true once set, so that a serving member does not become unready because it is about to be promoted.
+    private bool _hadIntendedRole;
+    private string? _loggedStallReason;
+    private string _noLeaderReason = NoLeaderMessage;
+
+    /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
+    public string? StallReason { get; private set; }
+
+    /// <summary>Returns why the member is not ready, or null if it is. Cheap while the member is ready.</summary>
+    public string? GetNotReadyReason()
+    {
+        if (stopCoordinator.Reason is { } reason)
+            return reason.Message;
+        if (stopCoordinator.IsStopRequested || stopCoordinator.IsDraining)
+            return "The member is stopping.";
+        if (parts.Membership.Configuration.IsWitness(context.Options.Self))
+            return WitnessErrorText.Message;
+        if (parts.Repair is LogRepairTask)
+            return "The member's damaged log is being repaired.";
+        if (parts.Repair is not null || parts.DivergenceDetector.IsStateUntrusted)
+            return "The member's state is being rebuilt from another member.";
+        if (context.State.Leader == NodeId.None || _catchUp.HasLostLeader)
+            return StallReason ?? _noLeaderReason;
+        if (!_catchUp.IsCaughtUp || parts.SnapshotTransfer.IsInstalling)
+            return "The member is catching up with the leader.";
+        if (!parts.Membership.Configuration.IsMember(context.Options.Self))
+            return "The member does not belong to the cluster.";
+        return (_hadIntendedRole = _hadIntendedRole || HasIntendedRole()) ? null : "The member has caught up, and waits to become a voter.";
+    }
+
+    public void Tick()
+    {
+        MembershipManager membership = parts.Membership;
+        _catchUp.Tick();
+        if (_catchUp.LeaderlessTicks == 0)
+        {
+            membership.WipedVoters.Clear();
+            (StallReason, _loggedStallReason, _noLeaderReason) = (null, null, NoLeaderMessage);
+            return;
+        }
+        // With peer discovery, the reason includes the peers that the replica waits for.
+        if (context.Options.Voters > 0 && (_catchUp.HasLostLeader || context.State.Leader == NodeId.None))
+            _noLeaderReason = context.Options.AppendOutages(NoLeaderMessage);
+        StallReason = membership.BootstrapGate.BlockedReason
+            ?? (_catchUp.IsIsolated ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null);
+        if (StallReason is not null && StallReason != _loggedStallReason
+            && _catchUp.LeaderlessTicks >= LogAfterElectionTimeouts * context.Options.ElectionTicks)
+            context.Observer.Stalled(_loggedStallReason = StallReason);
+    }
+
+    // Whether the committed configuration gives this member its intended role. Called only after catching up, so that the configuration is not older
+    // than the loss of a disk.
+    private bool HasIntendedRole()
+    {
+        (NodeId self, Configuration committed) = (context.Options.Self, context.Core.ConfigurationAt(context.Core.Commit));
+        return committed.IsMember(self) && committed.Admits(self, context.Options.Incarnation) && !committed.Joining.Contains(self)
+            && (committed.IsVoter(self) || parts.Autopilot.IsSpareLearner);
+    }
+}

@@ -1,0 +1,61 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Dispatches the work of a <see cref="Ready"/> to the log, the transport and the state machine, and its results to the pending requests.
+/// </summary>
+internal sealed class ReadyDispatcher(
+    DriverContext context, DriverComponents parts, InFlightReadyTracker? readyTracker, StopCoordinator stopCoordinator)
+{
+    private readonly RaftEventDispatcher _events = new(context, parts, stopCoordinator);
+
+    public void Dispatch(Ready ready)
+    {
+        if (StopIfUnsupported(ready))
+            return;
+        // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
+        foreach (Message message in ready.SendNow.Span)
+            context.Transport.Send(message);
+        bool isSentToLog = ready.Persist is not null || ready.SendAfterPersist.Length > 0;
+        if (isSentToLog)
+            context.Log.Persist(ready);
+        if (ready.Apply.Length > 0)
+        {
+            Invariant.Check(ready.Apply.Span[^1].Index <= context.Core.Commit);
+            parts.SnapshotTransfer.OnApplying(ready.Apply.Span);
+            context.Machine.Apply(ready.Apply);
+        }
+        foreach (LogRange range in ready.ReadLog.Span)
+            context.Log.Read(range);
+        foreach (ProposalResult result in ready.Proposals.Span)
+            parts.Requests.Proposals.OnResponse(result, context.Core);
+        foreach (ReadResult result in ready.Reads.Span)
+        {
+            parts.Requests.Reads.OnReadResult(result, context.State.Applied);
+            parts.Requests.CatchUp.OnReadResult(result);
+        }
+        foreach (RaftEvent raftEvent in ready.Events.Span)
+            _events.Dispatch(raftEvent);
+        foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
+            parts.SnapshotTransfer.HandleFetchRequest(snapshotRequest);
+        readyTracker?.Add(ready, isSentToLog);
+    }
+
+    // Checked before anything is written, so that this build never acknowledges an entry in a format that it does not support.
+    private bool StopIfUnsupported(Ready ready)
+    {
+        foreach (RaftEvent raftEvent in ready.Events.Span)
+        {
+            if (raftEvent is ConfigurationChanged changed && stopCoordinator.StopIfUnsupported(changed.Configuration))
+                return true;
+        }
+        foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
+        {
+            if (stopCoordinator.StopIfUnsupported(snapshotRequest.Configuration))
+                return true;
+        }
+        return false;
+    }
+}

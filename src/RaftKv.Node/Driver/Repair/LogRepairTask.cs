@@ -1,0 +1,203 @@
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Restores the entries that a member's log has lost to damage. Until then the member neither votes nor acknowledges, as if it were down.
+/// </summary>
+/// <remarks>
+/// Missing entries are requested from each member in turn. Each hole has an anchor, a position known to be in the log. By the Log Matching Property
+/// (Raft 5.3), any member that has the anchor has exactly the missing entries, committed or not. Restoring them therefore recreates the original log
+/// and breaks no acknowledgement.
+/// <para>If the extent of the loss is unknown, or no member has the entries any more, the member discards its log and asks to be readmitted under a
+/// new incarnation, as after a lost disk. It first waits until a leader has led for three election timeouts, which shows that the group has a quorum
+/// without this member. Until then nothing is discarded, so that an operator can still recover if too many members were damaged at once.</para>
+/// </remarks>
+internal sealed class LogRepairTask(DriverContext context, Configuration configuration)
+    : RepairTask(context.Options.ElectionTicks, leader: default)
+{
+    // Ticks between retries of a repair request, and between repeated notices.
+    private const int RetryTicks = 5;
+
+    // In election timeouts: how long a member retries without progress, and how long a leader must have led. A leader that has lost its quorum steps
+    // down within two.
+    private const int NoProgressElectionTimeouts = 10;
+    private const int StableLeaderElectionTimeouts = 3;
+
+    private readonly NodeDriverOptions _options = context.Options;
+    private readonly NodeId[] _peers = [.. configuration.Members().Where(member => member != context.Options.Self)];
+    private readonly SortedSet<NodeId> _peersWithoutEntries = [];
+    private readonly SortedList<NodeId, (long Since, long ReceivedAt)> _peersWithLostLogs = [];
+    private GroupDamage _damage = context.Options.Damage;
+    private long _requestedAt = -RetryTicks;
+    private long _lastProgressTick;
+    private int _peerIndex;
+    private bool _isWriting;
+    private bool _hasTriedRelease;
+
+    public override RaftKvException RequestError => StopReasons.Repairing();
+
+    protected override void Advance()
+    {
+        if (_isWriting || IsFinished)
+            return;
+        if (_options.IsRemoved)
+        {
+            StopReason = StopReasons.Removed(_options.Self);
+        }
+        else if (IsIrreparable && !EntryRepair.HasQuorumWithout(configuration, [_options.Self]))
+        {
+            StopReason = StopReasons.IrreparableLog(_damage.Places);
+        }
+        else if (IsIrreparable && HasStableLeader)
+        {
+            _isWriting = true;
+            context.Log.BeginAnew(_options.MachineDurable);
+        }
+        else if (NowTick - _requestedAt >= RetryTicks)
+        {
+            RequestEntries(useNextPeer: true);
+        }
+    }
+
+    public override void OnPeerMessage(NodeId from, RepairNotice notice)
+    {
+        switch (notice)
+        {
+            case RepairAsk request:
+                context.Log.Serve(from, request);
+                break;
+            case RepairAnswer response when !_isWriting && !IsFinished && _damage.Holes.Count > 0 && response.Hole == _damage.Holes[0]:
+                HandleResponse(from, response);
+                break;
+            case RepairWait:
+                bool stillWaits = _peersWithLostLogs.TryGetValue(from, out (long Since, long ReceivedAt) known)
+                    && NowTick - known.ReceivedAt <= 2 * RetryTicks;
+                _peersWithLostLogs[from] = (stillWaits ? known.Since : NowTick, NowTick);
+                break;
+            default:
+                break;
+        }
+    }
+
+    /// <summary>
+    /// Detects this member's removal. The notice is ignored while a leader is in contact, because its sender may not know of this member's admission
+    /// yet. A notice with index zero proves nothing, because it lists only the initial members.
+    /// </summary>
+    public override void OnPeerMessage(NodeId from, MemberNotice notice)
+    {
+        bool isRemoved = notice.Excludes(_options.Self) && notice.Index > LogIndex.Zero && notice.Index >= _damage.ConfigurationsThrough;
+        if (isRemoved && Leader.Node == NodeId.None && _options.Voters == 0)
+            StopReason = StopReasons.Removed(_options.Self);
+    }
+
+    public override bool Handle(NodeInput input)
+    {
+        if (input is not RepairDoneInput done)
+            return false;
+        OnWritten(done.Damage);
+        return true;
+    }
+
+    private void OnWritten(GroupDamage remaining)
+    {
+        _isWriting = false;
+        if (!remaining.Holes.SequenceEqual(_damage.Holes))
+        {
+            _lastProgressTick = NowTick;
+            _peersWithoutEntries.Clear();
+        }
+        _damage = remaining;
+        IsFinished = remaining.IsNone;
+        if (IsFinished)
+            context.Observer.LogMended();
+        else
+            RequestEntries(useNextPeer: false);
+    }
+
+    private bool IsIrreparable => _damage.IsDoubtful || _peersWithoutEntries.Count == _peers.Length || (HasStableLeader && HasTimedOut);
+
+    private bool HasTimedOut => NowTick - _lastProgressTick >= NoProgressElectionTimeouts * _options.ElectionTicks;
+
+    private bool HasStableLeader => Leader.ReceivedAt - Leader.Since >= StableLeaderElectionTimeouts * _options.ElectionTicks;
+
+    private void RequestEntries(bool useNextPeer)
+    {
+        _requestedAt = NowTick;
+        if (_damage.IsDoubtful)
+        {
+            AnnounceLogLoss();
+            return;
+        }
+        if (_peers.Length == 0)
+            return;
+        if (useNextPeer)
+            _peerIndex = (_peerIndex + 1) % _peers.Length;
+        context.Transport.SendRepair(_peers[_peerIndex], new RepairAsk(_options.Group, _damage.Holes[0]));
+    }
+
+    private void AnnounceLogLoss()
+    {
+        foreach (NodeId peer in _peers)
+            context.Transport.SendRepair(peer, new RepairWait(_options.Group));
+        List<NodeId> lost = [_options.Self];
+        foreach ((NodeId node, (long since, long lastContact)) in _peersWithLostLogs)
+        {
+            // Count a peer's log as lost only if the peer keeps reporting the loss. A single notice may be a delayed one from before its repair.
+            if (NowTick - lastContact <= 2 * RetryTicks && lastContact - since >= StableLeaderElectionTimeouts * _options.ElectionTicks)
+                lost.Add(node);
+        }
+        if (!EntryRepair.HasQuorumWithout(configuration, lost))
+            StopReason = StopReasons.IrreparableLog(_damage.Places);
+    }
+
+    private void HandleResponse(NodeId from, RepairAnswer response)
+    {
+        ReadOnlySpan<Entry> entries = response.Entries.Span;
+        if (!entries.IsEmpty && AreEntriesValid(response.Hole, entries))
+        {
+            _isWriting = true;
+            context.Log.Mend(configuration.IsWitness(_options.Self) ? WithoutPayloads(entries) : response.Entries);
+            return;
+        }
+        _peersWithoutEntries.Add(from);
+        if (_peersWithoutEntries.Count == _peers.Length && !_hasTriedRelease)
+        {
+            (_hasTriedRelease, _isWriting) = (true, true);
+            context.Log.ReleaseDamage(_options.MachineDurable);
+        }
+        else if (_peers[_peerIndex] == from && _peersWithoutEntries.Count < _peers.Length)
+        {
+            RequestEntries(useNextPeer: true);
+        }
+    }
+
+    private static bool AreEntriesValid(LogHole hole, ReadOnlySpan<Entry> entries)
+    {
+        LogPosition previous = new(Term.Zero, hole.First.Previous);
+        foreach (Entry entry in entries)
+        {
+            bool isLast = entry.Index == hole.Anchor.Index;
+            if (entry.Index != previous.Index.Next || entry.Index > hole.Last || entry.Term < previous.Term
+                || entry.Term > hole.Anchor.Term || (isLast && entry.Term != hole.Anchor.Term))
+            {
+                return false;
+            }
+            previous = entry.Position;
+        }
+        return true;
+    }
+
+    private static Entry[] WithoutPayloads(ReadOnlySpan<Entry> entries)
+    {
+        Entry[] stripped = entries.ToArray();
+        for (int i = 0; i < stripped.Length; i++)
+        {
+            if (stripped[i].Kind == EntryKind.Command)
+                stripped[i] = new Entry(stripped[i].Position, EntryKind.Command, default);
+        }
+        return stripped;
+    }
+}

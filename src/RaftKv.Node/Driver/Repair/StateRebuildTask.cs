@@ -1,0 +1,224 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Replaces an untrusted state with a snapshot from another member. Until then the member neither votes nor acknowledges, as if it were down.
+/// </summary>
+/// <remarks>
+/// The log, term and vote are intact, so no acknowledgement is in doubt. The member stays out of Raft because it could be elected, and a leader
+/// responds from its own state. The rebuild first durably marks the state as untrusted. It then fetches and installs a snapshot, as a lagging member
+/// does (<see cref="SnapshotInstaller"/>), and the log continues after it. The mark stays until the new state and the log are in place, so a crash at
+/// any point restarts the rebuild.
+/// </remarks>
+internal sealed class StateRebuildTask : RepairTask
+{
+    // Bounds of the exponential backoff after a failed fetch, in ticks.
+    private const int BackoffTicksMin = 5;
+    private const int BackoffTicksMax = 80;
+
+    private readonly DriverContext _context;
+    private readonly NodeDriverOptions _options;
+    private readonly MembershipManager _membership;
+    private readonly bool _isConfigurationCommitted;
+    private bool _knowsMembers;
+    private LogIndex _configurationIndex;
+    private NodeId[] _snapshotSources;
+    private long _fetchNumber;
+    private int _attempts;
+    private int _sourceIndex;
+    private int _backoffTicks = BackoffTicksMin;
+    private LogPosition _minPosition;
+    private LogPosition _snapshotPosition;
+    private Configuration _snapshotConfiguration = Configuration.Empty;
+    private bool _hasBegun;
+    private bool _isFetching;
+    private bool _isInstalling;
+    private long? _nextFetchTick;
+
+    /// <param name="context">
+    /// The core is paused during the rebuild. Its last known leader is tried first, because the leader has the majority's state.
+    /// </param>
+    /// <param name="membership">Provides the other members that store data, and detects this member's removal.</param>
+    /// <param name="lastFetchNumber">The number of the previous fetch.</param>
+    public StateRebuildTask(DriverContext context, MembershipManager membership, long lastFetchNumber)
+        : base(context.Options.ElectionTicks, context.Core.Leader)
+    {
+        (_context, _options, _fetchNumber) = (context, context.Options, lastFetchNumber);
+        (_membership, _isConfigurationCommitted) = (membership, membership.IsCommitted(context.Core.Commit));
+        _knowsMembers = membership.Configuration.Members().Length > 0;
+        (_configurationIndex, _snapshotSources) = (membership.ConfigurationIndex, SourcesIn(membership.Configuration));
+    }
+
+    public override RaftKvException RequestError => StopReasons.Rebuilding();
+
+    /// <summary>Marks the state as untrusted, which starts the rebuild. Idempotent.</summary>
+    public void Begin()
+    {
+        if (_hasBegun)
+            return;
+        _hasBegun = true;
+        _context.Log.Distrust();
+    }
+
+    // Only the state is untrusted, so the log can still serve other members' repairs.
+    public override void OnPeerMessage(NodeId from, RepairNotice notice)
+    {
+        if (notice is RepairAsk request && !_isInstalling)
+            _context.Log.Serve(from, request);
+    }
+
+    public override void OnPeerMessage(NodeId from, MemberNotice notice)
+    {
+        if (_membership.OnAnnouncement(from, notice))
+            StopReason = StopReasons.Removed(_options.Self);
+        else if (notice.Index > _configurationIndex || from == Leader.Node)
+            UpdateSources(notice);
+    }
+
+    public override bool Handle(NodeInput input)
+    {
+        switch (input)
+        {
+            case StateDistrustedInput distrusted:
+                _minPosition = distrusted.LogBase;
+                _nextFetchTick = NowTick + _options.ElectionTicks;
+                FetchIfDue();
+                return true;
+            case StateInput state:
+                if (state.Fetch == _fetchNumber && _isFetching)
+                    Handle(state);
+                return true;
+            case InstallBegunInput:
+                _context.Machine.Install(_snapshotPosition, _snapshotConfiguration.Format, hasState: true);
+                return true;
+            case MachineInstalledInput:
+                _context.Log.EndInstall();
+                return true;
+            case InstallEndedInput:
+                (IsFinished, _isInstalling) = (true, false);
+                _context.Observer.StateRebuilt(_snapshotPosition);
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    public override void Stop()
+    {
+        if (_isFetching)
+            _context.Transport.StopFetching(_options.Group);
+        _isFetching = false;
+    }
+
+    // The first tick starts the rebuild if nothing else has.
+    protected override void Advance()
+    {
+        Begin();
+        FetchIfDue();
+        _membership.SendAnnouncements(NowTick, Leader.Node, _isConfigurationCommitted, _context.Transport);
+    }
+
+    // Takes new snapshot sources from a notice. The local log does not advance during a rebuild, and all members that it lists may be replaced.
+    private void UpdateSources(MemberNotice notice)
+    {
+        if (SourcesIn(notice.Configuration) is not { Length: > 0 } sources)
+            return;
+        (_knowsMembers, _configurationIndex, _snapshotSources) = (true, notice.Index, sources);
+        _options.MembersChanged?.Invoke(notice.Configuration);
+    }
+
+    private NodeId[] SourcesIn(Configuration members) =>
+        [.. members.Members().Where(member => member != _options.Self && !members.IsWitness(member))];
+
+    private void Handle(StateInput state)
+    {
+        switch (state)
+        {
+            // Detect a removal before installing: afterwards, the member would no longer know that it had ever belonged to the group.
+            case StateFetchedInput { Description: var fetched }
+                when _membership.IsRemovedBy(fetched.Position.Index, fetched.Configuration):
+                StopReason = StopReasons.Removed(_options.Self);
+                break;
+            // The snapshot must reach the log's base, so that the log can continue after it without a gap.
+            case StateFetchedInput fetched when fetched.Description.Position.Index >= _minPosition.Index:
+                _isFetching = false;
+                _isInstalling = true;
+                (_snapshotPosition, _snapshotConfiguration) = (fetched.Description.Position, fetched.Description.Configuration);
+                _context.Log.BeginInstall(_snapshotPosition, _snapshotConfiguration);
+                break;
+            case StateFetchedInput:
+                OnFetchFailed("the state is older than the first entry of the log");
+                break;
+            case StateFailedInput failed:
+                OnFetchFailed(failed.Reason);
+                break;
+            default:
+                break;
+        }
+    }
+
+    // A member that has just started knows no leader. Before the first fetch it waits for one, unless there is no source at all.
+    private void FetchIfDue()
+    {
+        // A member that discarded its log knows no other members until a leader contacts it.
+        if (!_knowsMembers)
+        {
+            if (Leader.Node == NodeId.None)
+                return;
+            _snapshotSources = [Leader.Node];
+        }
+        bool canFetchNow = _attempts == 0 && (_snapshotSources.Length == 0 || Leader.Node != NodeId.None);
+        if (_nextFetchTick is { } at && (NowTick >= at || canFetchNow))
+            Fetch();
+    }
+
+    private void Fetch()
+    {
+        _nextFetchTick = null;
+        if (_snapshotSources.Length == 0)
+        {
+            StopReason = StopReasons.NoRebuildSource(_options.Self);
+            return;
+        }
+        NodeId source = NextSource();
+        _attempts++;
+        if (_context.Machine.Receive(++_fetchNumber) is { } sink)
+        {
+            _isFetching = true;
+            _context.Transport.FetchSnapshot(_options.Group, new SnapshotOrder(source, _minPosition, WithoutState: false), sink);
+        }
+        else
+        {
+            StopReason = StopReasons.CannotRebuild(_options.Self);
+        }
+    }
+
+    // Every other attempt uses the leader, which has the majority's state. The rest rotate through the members, because the leader may be unable to
+    // help. An unreachable member can stall a fetch for long, so two of three attempts prefer recently seen members.
+    private NodeId NextSource()
+    {
+        if (_attempts % 2 == 0 && Leader.Node != NodeId.None)
+            return Leader.Node;
+        bool allowsAnySource = _attempts % 3 == 2 || !_snapshotSources.Any(HasRecentContact);
+        NodeId next;
+        do
+            next = _snapshotSources[_sourceIndex++ % _snapshotSources.Length];
+        while (!allowsAnySource && !HasRecentContact(next));
+        return next;
+    }
+
+    private void OnFetchFailed(string reason)
+    {
+        _isFetching = false;
+        _nextFetchTick = NowTick + _backoffTicks;
+        _backoffTicks = Math.Min(2 * _backoffTicks, BackoffTicksMax);
+        _context.Observer.InstallFailed(reason);
+        // Send the leader this member's configuration. If that is outdated, the response lists other sources, in case the leader's state is damaged.
+        if (Leader.Node == NodeId.None)
+            return;
+        MemberNotice notice = new(_options.Group, _membership.ConfigurationIndex, IsCommitted: false, _membership.Configuration);
+        _context.Transport.SendMembers(Leader.Node, notice);
+    }
+}

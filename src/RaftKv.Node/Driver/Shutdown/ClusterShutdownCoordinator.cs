@@ -1,0 +1,156 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Keeps a quorum while several members shut down together, until each application has drained and the leader has saved its last backup.
+/// </summary>
+/// <remarks>
+/// Members notify each other directly, because the leadership usually moves at this very moment. A voter announces its shutdown, and exits
+/// immediately only if a quorum of other voters responds that they are still running. If two voters shut down at once, at least one of them therefore
+/// learns of the other's shutdown.
+/// </remarks>
+internal sealed class ClusterShutdownCoordinator(DriverContext context, MembershipManager membership, PendingNodeRequests requests)
+{
+    private readonly NodeDriverOptions _options = context.Options;
+    private readonly ShutdownPhaseTracker _phases = new(context, membership);
+    private long? _drainingSince;
+    private long _graceEndsAt;
+    private bool _isClosing;
+    private bool _isStopping;
+    private bool _hasLoggedQuorumWait;
+
+    // The term in which this member was the leader at its last tick, or zero if it was not the leader.
+    private Term _leaderTerm;
+
+    // The commit index when another member last finished draining. The last backup must include it.
+    private LogIndex _commitIndexAtLastDrain;
+
+    // Whether this member was the leader when it began to close, with no other member still draining. Its last backup is then the cluster's last.
+    private bool _isLastLeader;
+
+    /// <summary>Whether the layer above may save its last backup and stop the member. It does that only once.</summary>
+    public bool MayClose { get; private set; }
+
+    /// <summary>Whether new requests are refused, because they could be acknowledged after the leader's last backup.</summary>
+    public bool RefusesRequests => _isClosing && _drainingSince is not null && !IsLeader;
+
+    /// <summary>Whether the last leader has finished and every voter is shutting down, so that the leadership need not move.</summary>
+    public bool IsComplete => HasLastLeaderFinished && _phases.Peers.Where(Members.IsVoter).All(_phases.IsShuttingDown);
+
+    /// <summary>Whether all other members are shutting down too, so that no learner can replace this member as a voter.</summary>
+    public bool AreAllStopping => _phases.Peers.All(_phases.IsShuttingDown);
+
+    /// <summary>Whether the member must not exit yet, even if its own application has drained.</summary>
+    public bool MustKeepRunning
+    {
+        get
+        {
+            // Stay for up to half the stop timeout beyond the grace period, which is the time that a store allows for the leader's last backup.
+            if (_drainingSince is null || NowTick >= _graceEndsAt + (_options.StopTicks / 2) || !IsNeededForQuorum)
+                return false;
+            return (NowTick < _graceEndsAt && (AwaitsMoreAnnouncements || DrainingPeers.Any())) || (IsLeader ? AwaitsLastBackup : AwaitsLeader);
+        }
+    }
+
+    private long NowTick => context.State.Tick;
+
+    private bool IsLeader => context.Core.Role == Role.Leader;
+
+    private Configuration Members => membership.Configuration;
+
+    private IEnumerable<NodeId> DrainingPeers => _phases.PeersInPhase(ShutdownPhase.Draining);
+
+    private bool HasLastLeaderFinished => _phases.LocalPhase == ShutdownPhase.Finished || _phases.PeersInPhase(ShutdownPhase.Finished).Any();
+
+    private bool IsNeededForQuorum => Members.IsVoter(_options.Self) && _phases.Peers.Any()
+        && !(HasRunningQuorum(Members.Voters) && (!Members.IsJoint || HasRunningQuorum(Members.VotersOutgoing)));
+
+    // Whether to wait for further shutdown notices, because replicas that are stopped together get their signals moments apart. A member that stops
+    // alone waits only briefly for responses: members that are down, or of an earlier release, never respond.
+    private bool AwaitsMoreAnnouncements => _phases.Peers.Any(_phases.IsShuttingDown)
+        ? !AreAllStopping && NowTick - _drainingSince < _options.ElectionTicks
+        : _phases.PeersInPhase(null).Any() && NowTick - _drainingSince < _options.ElectionTicks / 3;
+
+    // Whether the leader must stay for the last backup. If it closed too early, it stays until a successor can take over the backup. Otherwise it
+    // waits until no transfer is in progress, it has led for a tick (so that the layer above has noticed), and it has applied the drained members'
+    // writes.
+    private bool AwaitsLastBackup => MayClose
+        ? !_isLastLeader && Successor != NodeId.None
+        : !_isStopping
+            && (requests.HandOver.Target != NodeId.None || _leaderTerm != context.Core.Term || context.State.Applied < _commitIndexAtLastDrain);
+
+    private bool AwaitsLeader => !HasLastLeaderFinished && !requests.CatchUp.IsIsolated
+        && (context.Core.Leader == NodeId.None ? _phases.Peers.Any(_phases.IsShuttingDown) : _phases.IsShuttingDown(context.Core.Leader));
+
+    // The most up-to-date voter that has not closed.
+    private NodeId Successor => context.Core.Status.Peers
+        .Where(peer => Members.IsVoter(peer.Peer) && !Members.IsWitness(peer.Peer) && _phases.PhaseOf(peer.Peer) < ShutdownPhase.Closed)
+        .OrderByDescending(static peer => peer.Match).Select(static peer => peer.Peer).FirstOrDefault(NodeId.None);
+
+    /// <inheritdoc cref="DrainStartedInput"/>
+    public void Drain(long graceTicks)
+    {
+        (_drainingSince, _graceEndsAt) = (NowTick, NowTick + graceTicks);
+        _phases.Announce(ShutdownPhase.Draining);
+    }
+
+    /// <inheritdoc cref="ShutdownTimeoutInput"/>
+    public void EndGracePeriod() => _graceEndsAt = Math.Min(_graceEndsAt, NowTick);
+
+    /// <summary>The application has drained.</summary>
+    public void Close() => _isClosing = true;
+
+    /// <summary>A stop was requested, so the layer above has nothing more to save.</summary>
+    public void Stop() => (_isClosing, _isStopping) = (true, true);
+
+    public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement)
+    {
+        if (announcement.Phase > ShutdownPhase.Draining && _phases.PhaseOf(from) != announcement.Phase)
+            _commitIndexAtLastDrain = context.Core.Commit;
+        _phases.OnAnnouncement(from, announcement, response: _isStopping ? ShutdownPhase.Closed : ShutdownPhase.Running);
+    }
+
+    public void Tick()
+    {
+        _leaderTerm = context.State.Role == Role.Leader ? context.Core.Term : Term.Zero;
+        _phases.Resend();
+    }
+
+    /// <summary>Advances the phase, and notifies the others if it has changed.</summary>
+    public void Advance()
+    {
+        if (!_isClosing || _drainingSince is null)
+        {
+            MayClose |= _isClosing;
+            return;
+        }
+
+        if (MustKeepRunning)
+            StayForQuorum();
+        else if (!MayClose || _isStopping)
+            (MayClose, _isLastLeader) = (true, _isLastLeader || (IsLeader && IsNeededForQuorum));
+        if (_phases.LocalPhase != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
+            _phases.Announce(PhaseAfterDrain());
+    }
+
+    private ShutdownPhase PhaseAfterDrain() => !MayClose ? ShutdownPhase.Drained
+        : !_isLastLeader ? ShutdownPhase.Closed
+        : _isStopping ? ShutdownPhase.Finished
+        : ShutdownPhase.Drained;
+
+    private void StayForQuorum()
+    {
+        _isLastLeader &= !DrainingPeers.Any() && (IsLeader || _phases.LocalPhase == ShutdownPhase.Finished);
+        if (MayClose && _isStopping && !_isLastLeader && IsLeader && requests.HandOver.Target == NodeId.None)
+            requests.HandOver.AttemptTransfer(context.Core, Successor);
+        if (_hasLoggedQuorumWait || AwaitsMoreAnnouncements || !DrainingPeers.Any())
+            return;
+        _hasLoggedQuorumWait = true;
+        context.Observer.StayingForQuorum(MemberListFormatter.Format(DrainingPeers));
+    }
+
+    private bool HasRunningQuorum(ReadOnlySpan<NodeId> voters) =>
+        2 * voters.ToArray().Intersect(_phases.PeersInPhase(ShutdownPhase.Running)).Count() > voters.Length;
+}

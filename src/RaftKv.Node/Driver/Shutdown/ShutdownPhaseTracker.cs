@@ -1,0 +1,86 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>Exchanges <see cref="ShutdownAnnouncement"/>s with the other members, and remembers each member's phase.</summary>
+internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipManager membership)
+{
+    private readonly NodeDriverOptions _options = context.Options;
+    private readonly Dictionary<NodeId, (ShutdownAnnouncement Notice, long Tick)> _received = [];
+
+    /// <summary>The phase that this member has announced.</summary>
+    public ShutdownPhase LocalPhase { get; private set; }
+
+    public IEnumerable<NodeId> Peers => membership.Configuration.Members().Where(member => member != _options.Self);
+
+    /// <summary>
+    /// Returns a member's phase, or null if it has not responded lately. A member that became unreachable during its shutdown counts as closed.
+    /// </summary>
+    public ShutdownPhase? PhaseOf(NodeId member)
+    {
+        if (!_received.TryGetValue(member, out (ShutdownAnnouncement Notice, long Tick) last))
+            return null;
+        return last.Notice.Phase == ShutdownPhase.Finished || IsRecent(last.Tick) ? last.Notice.Phase
+            : last.Notice.Phase == ShutdownPhase.Running ? null
+            : ShutdownPhase.Closed;
+    }
+
+    public IEnumerable<NodeId> PeersInPhase(ShutdownPhase? phase) => Peers.Where(member => PhaseOf(member) == phase);
+
+    public bool IsShuttingDown(NodeId member) => PhaseOf(member) > ShutdownPhase.Running;
+
+    public void Announce(ShutdownPhase phase)
+    {
+        if (phase == LocalPhase)
+            return;
+        LocalPhase = phase;
+        Resend();
+    }
+
+    /// <summary>Resends this member's notice during a shutdown. Called at every tick, because a notice can be lost.</summary>
+    public void Resend()
+    {
+        if (LocalPhase == ShutdownPhase.Running)
+        {
+            RemoveStale();
+            return;
+        }
+
+        // Learners are connected only to voters.
+        Configuration members = membership.Configuration;
+        foreach (NodeId member in Peers.Where(member => members.IsVoter(member) || members.IsVoter(_options.Self)))
+            Send(member, LocalPhase);
+    }
+
+    /// <param name="from">The sender.</param>
+    /// <param name="announcement">The sender's phase.</param>
+    /// <param name="response">The phase to respond with, unless this member has announced a shutdown of its own.</param>
+    public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement, ShutdownPhase response)
+    {
+        if (!membership.Configuration.IsMember(from))
+            return;
+        // Ignore a stale notice. Within one session, a member never returns to Running or Draining from a later phase.
+        ShutdownAnnouncement last = _received.GetValueOrDefault(from).Notice;
+        if (announcement.Phase <= ShutdownPhase.Draining && announcement.Phase < last.Phase && announcement.Session == last.Session)
+            return;
+        _received[from] = (announcement, context.State.Tick);
+        if (LocalPhase == ShutdownPhase.Running && announcement.Phase is ShutdownPhase.Draining or ShutdownPhase.Drained)
+            Send(from, response);
+    }
+
+    // Forgets old notices, because a member that exited well before this member's shutdown may have restarted since.
+    private void RemoveStale()
+    {
+        foreach ((NodeId member, (_, long tick)) in _received)
+        {
+            if (!IsRecent(tick))
+                _received.Remove(member);
+        }
+    }
+
+    private bool IsRecent(long tick) => context.State.Tick - tick < 2 * _options.ElectionTicks;
+
+    private void Send(NodeId to, ShutdownPhase phase) =>
+        context.Transport.SendDatagram(to, ReportHeardInput.ChannelOf(_options.Group), new ShutdownAnnouncement(_options.Session, phase).Encode());
+}

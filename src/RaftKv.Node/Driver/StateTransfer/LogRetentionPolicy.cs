@@ -1,0 +1,161 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Decides how much of the log's prefix can be released: the entries that are in a durable local checkpoint and that every member has durably
+/// applied. If the state machine supports snapshots, a member that lags by more than a limit is not waited for, and gets a snapshot instead.
+/// </summary>
+internal sealed class LogRetentionPolicy
+{
+    // Even a few entries are worth releasing if they total this many bytes.
+    private const long ReleaseBytesMin = 4 * 1024 * 1024;
+
+    private readonly SortedList<NodeId, LogIndex> _peersApplied = [];
+    private readonly LogTailTracker _tail;
+    private readonly LogTailTracker _lowSpaceTail;
+    private readonly long _lowSpaceRetainedBytes;
+    private readonly Func<bool>? _isLowOnSpace;
+    private readonly Func<LogIndex>? _erasedThrough;
+
+    // One index for every ReleaseBytesMin bytes of unreleased entries.
+    private readonly Queue<LogIndex> _releaseBoundaries = [];
+    private readonly Func<bool>? _isShortOfSpace;
+    private readonly int _spaceShortageTicksMax;
+    private readonly NodeId _self;
+    private readonly long _releaseEntriesMin;
+    private readonly bool _supportsSnapshots;
+    private readonly bool _hasAutomaticMembership;
+    private bool _isWitness;
+    private bool _isOutsideConfiguration;
+    private LogIndex _checkpointIndex;
+    private LogIndex _releasedThrough;
+    private bool _isReleasing;
+    private long _bytesSinceBoundary;
+    private long _lastTickWithSpace;
+
+    public LogRetentionPolicy(NodeDriverOptions options, RaftStatus initialStatus)
+    {
+        _self = options.Self;
+        _releaseEntriesMin = options.ReleaseEntriesMin;
+        _supportsSnapshots = options.GivesState;
+        _hasAutomaticMembership = options.Voters > 0;
+        (_isShortOfSpace, _spaceShortageTicksMax) = (options.IsShortOfSpace, 2 * options.ElectionTicks);
+        _checkpointIndex = options.MachineDurable.Index;
+        _releasedThrough = initialStatus.Base.Index;
+        _tail = new LogTailTracker(initialStatus.Applied, options.LogBytesKeptMax);
+        (_isLowOnSpace, _lowSpaceRetainedBytes) = (options.IsLowOnSpace, options.LogBytesKeptWhenLow);
+        _erasedThrough = options.ErasedThrough;
+        _lowSpaceTail = new LogTailTracker(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
+        OutgoingSnapshots = new OutgoingSnapshotTracker(options);
+        SetConfiguration(initialStatus.Configuration);
+    }
+
+    /// <summary>The snapshots that are being sent. Their receivers need the entries that follow.</summary>
+    public OutgoingSnapshotTracker OutgoingSnapshots { get; }
+
+    public void OnCheckpointed(LogIndex durable) => _checkpointIndex = LogIndex.Max(_checkpointIndex, durable);
+
+    public void OnPeerApplied(NodeId peer, LogIndex applied)
+    {
+        // Reports may arrive out of order, and a durable index never decreases.
+        if (_peersApplied.TryGetValue(peer, out LogIndex known))
+        {
+            _peersApplied[peer] = LogIndex.Max(known, applied);
+            OutgoingSnapshots.OnAppliedByAllPeers(LowestPeerAppliedIndex()!.Value);
+        }
+    }
+
+    /// <summary>Accounts for entries that are about to be applied.</summary>
+    public void OnApplying(ReadOnlySpan<Entry> entries)
+    {
+        _tail.Add(entries);
+        _lowSpaceTail.Add(entries);
+        foreach (Entry entry in entries)
+        {
+            OutgoingSnapshots.OnApplying(entry.SizeBytes);
+            _bytesSinceBoundary += entry.SizeBytes;
+            if (_bytesSinceBoundary < ReleaseBytesMin)
+                continue;
+            _releaseBoundaries.Enqueue(entry.Index);
+            _bytesSinceBoundary = 0;
+        }
+    }
+
+    /// <summary>Stops tracking removed members. A new member is assumed to need the whole log.</summary>
+    public void SetConfiguration(Configuration configuration)
+    {
+        // With automatic membership, learners get no announcements from each other.
+        bool tracksLearners = !_hasAutomaticMembership || configuration.IsVoter(_self);
+        NodeId[] members = [.. configuration.Members().Where(member => tracksLearners || configuration.IsVoter(member))];
+        for (int i = _peersApplied.Count - 1; i >= 0; i--)
+        {
+            if (!members.Contains(_peersApplied.GetKeyAtIndex(i)))
+                _peersApplied.RemoveAt(i);
+        }
+        foreach (NodeId member in members)
+        {
+            if (member != _self)
+                _peersApplied.TryAdd(member, LogIndex.Zero);
+        }
+        _isWitness = configuration.IsWitness(_self);
+        _isOutsideConfiguration = !_hasAutomaticMembership && !configuration.IsMember(_self);
+    }
+
+    public void OnReleased(LogIndex through)
+    {
+        _releasedThrough = LogIndex.Max(_releasedThrough, through);
+        _isReleasing = false;
+        while (_releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= _releasedThrough)
+            _releaseBoundaries.Dequeue();
+    }
+
+    /// <summary>Called after a snapshot has replaced the log up to an entry.</summary>
+    public void OnSnapshotInstalled(LogIndex through)
+    {
+        _releasedThrough = through;
+        _isReleasing = false;
+        _tail.Reset(through);
+        _lowSpaceTail.Reset(through);
+        _releaseBoundaries.Clear();
+    }
+
+    /// <summary>Returns the index up to which the local state machine no longer needs the log. A witness has no state to checkpoint.</summary>
+    public LogIndex DurablyAppliedIndex(LogIndex applied) => _isWitness ? applied : LogIndex.Min(_checkpointIndex, applied);
+
+    /// <summary>Returns the entry through which to release the log now, or null if a release is not worthwhile.</summary>
+    public LogIndex? TryBeginRelease(LogIndex applied, long nowTick)
+    {
+        bool isShortOfSpace = _isShortOfSpace?.Invoke() == true;
+        if (!isShortOfSpace)
+            _lastTickWithSpace = nowTick;
+        // Without snapshots, a replica that joins automatically needs the whole log.
+        if (_isReleasing || (_hasAutomaticMembership && !_supportsSnapshots))
+            return null;
+        // Without the entries before its removal, a restarted member would wait to be admitted instead of stopping.
+        if (_isOutsideConfiguration)
+            return null;
+        LogIndex through = DurablyAppliedIndex(applied);
+        // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
+        // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
+        bool keepsNothing = nowTick - _lastTickWithSpace > _spaceShortageTicksMax;
+        bool isLowOnSpace = isShortOfSpace || _isLowOnSpace?.Invoke() == true;
+        LogIndex keptFrom = !_supportsSnapshots ? LogIndex.Zero : keepsNothing ? through : isLowOnSpace ? _lowSpaceTail.FirstIndex : _tail.FirstIndex;
+        LogIndex erased = _erasedThrough?.Invoke() ?? LogIndex.Zero;
+        keptFrom = LogIndex.Max(keptFrom, erased);
+        OutgoingSnapshots.CancelOlderThanErasure(erased);
+        if (LowestPeerAppliedIndex() is { } slowest)
+            through = LogIndex.Min(through, LogIndex.Max(slowest, keptFrom));
+        through = OutgoingSnapshots.LimitLogRelease(
+            through, spareBytes: keepsNothing ? ReleaseBytesMin : isLowOnSpace ? _lowSpaceRetainedBytes : null, nowTick);
+        bool freesEnoughBytes = _releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= through;
+        if (through.Value - _releasedThrough.Value < (isLowOnSpace || freesEnoughBytes || _releasedThrough < erased ? 1 : _releaseEntriesMin))
+            return null;
+        _isReleasing = true;
+        return through;
+    }
+
+    // The lowest index that a peer has durably applied, or null if there are no peers.
+    private LogIndex? LowestPeerAppliedIndex() => _peersApplied.Count == 0 ? null : _peersApplied.Values.Min();
+}

@@ -1,0 +1,86 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// The snapshots that this member is sending. Each transfer keeps the log after its snapshot from being released, and is cancelled when that costs
+/// too much disk space.
+/// </summary>
+/// <remarks>
+/// A transfer may retain as much log as a lagging member may, or as many bytes as it has sent if that is more. If the log grows faster than the link
+/// can carry it, the receiver could never catch up anyway. That cannot happen to a receiver that the quorum needs, because nothing is committed
+/// without it.
+/// </remarks>
+internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
+{
+    // How long the log is retained after a transfer ends, because the receiver installs the snapshot before it asks for the log.
+    private const int RetainAfterCloseTicks = 600;
+
+    private readonly List<TrackedSnapshot> _transfers = [];
+    private long _appliedBytes;
+
+    public void OnApplying(long bytes) => _appliedBytes += bytes;
+
+    public void OnOpened(StateOpenedInput snapshot, long nowTick) => _transfers.Add(new TrackedSnapshot(snapshot, nowTick, _appliedBytes));
+
+    public void OnClosed(LogIndex through, long nowTick)
+    {
+        if (_transfers.Find(
+            sent => sent is { RetainUntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is { } closed)
+            closed.RetainUntilTick = nowTick + RetainAfterCloseTicks;
+    }
+
+    /// <summary>Stops keeping the log for completed transfers once every member, and so the receiver, has applied entries beyond them.</summary>
+    public void OnAppliedByAllPeers(LogIndex applied)
+    {
+        for (int i = _transfers.Count - 1; i >= 0; i--)
+        {
+            if (_transfers[i].RetainUntilTick is not null && _transfers[i].Snapshot.Position.Index < applied)
+                _transfers.RemoveAt(i);
+        }
+    }
+
+    /// <summary>Cancels the transfers of snapshots before an erased entry. They hold erased data, and could delay the erasure.</summary>
+    public void CancelOlderThanErasure(LogIndex erased)
+    {
+        for (int i = _transfers.Count - 1; i >= 0; i--)
+        {
+            if (_transfers[i].Snapshot.Position.Index >= erased)
+                continue;
+            _transfers[i].Snapshot.Cancel("the transfer was cancelled, because its snapshot is older than an erasure");
+            _transfers.RemoveAt(i);
+        }
+    }
+
+    /// <summary>Cancels the transfers that retain too much log, and returns how far the remaining transfers allow the log to be released.</summary>
+    /// <param name="through">How far the log could be released without any transfer.</param>
+    /// <param name="spareBytes">How many bytes the disk can spare for the transfers, or null if it has plenty of space.</param>
+    /// <param name="nowTick">The current tick.</param>
+    public LogIndex LimitLogRelease(LogIndex through, long? spareBytes, long nowTick)
+    {
+        for (int i = _transfers.Count - 1; i >= 0; i--)
+        {
+            TrackedSnapshot transfer = _transfers[i];
+            long retainedBytes = _appliedBytes - transfer.AppliedBytesAtOpen;
+            // Allow two election timeouts for connecting, during which even a fast transfer sends nothing.
+            bool isTooSlow = nowTick - transfer.OpenedTick > 2 * options.ElectionTicks
+                && retainedBytes > Math.Max(options.LogBytesKeptMax, transfer.Snapshot.BytesSent);
+            bool isTooCostly = isTooSlow || retainedBytes > spareBytes;
+            if (isTooCostly)
+            {
+                transfer.Snapshot.Cancel($"the transfer was cancelled, because {retainedBytes} bytes of log had to be kept for it. "
+                    + "The link is too slow for the rate of writes, or the sender is low on disk space");
+            }
+            if (isTooCostly || transfer.RetainUntilTick <= nowTick)
+                _transfers.RemoveAt(i);
+            else
+                through = LogIndex.Min(through, transfer.Snapshot.Position.Index);
+        }
+        return through;
+    }
+
+    private sealed record TrackedSnapshot(StateOpenedInput Snapshot, long OpenedTick, long AppliedBytesAtOpen)
+    {
+        public long? RetainUntilTick { get; set; }
+    }
+}

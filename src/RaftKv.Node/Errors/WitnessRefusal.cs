@@ -1,7 +1,0 @@
-namespace RaftKv;
-
-/// <summary>Why a witness serves no request and is not ready.</summary>
-internal static class WitnessRefusal
-{
-    public const string Message = "This member is a witness: it votes, but it stores no data. Send requests to another member.";
-}

@@ -1,0 +1,61 @@
+namespace RaftKv.Node.Limits;
+
+/// <summary>
+/// Limits the number and total size of a group's requests in flight. At either limit, the next request is rejected before it uses resources.
+/// </summary>
+/// <remarks>
+/// The bytes come from the host's share. A group may use at most half of what other groups have left, so one stuck group leaves half of the share and
+/// two leave a quarter. While requests wait too long, the limits shrink, so that admitted requests complete in time and the rest fail immediately.
+/// Otherwise every request in a long queue would time out. The limits grow back when the backlog clears.
+/// </remarks>
+internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memory)
+{
+    /// <summary>The memory that a request uses in addition to its payload.</summary>
+    public const int OverheadBytes = 256;
+
+    private const int ScaleDenominator = 64;
+    private const int ScaleGrowthPerTick = 4;
+
+    private long _bytes;
+    private long _count;
+
+    // The fraction of the limits that currently applies, in parts of ScaleDenominator.
+    private int _scaleNumerator = ScaleDenominator;
+
+    /// <summary>The approximate number of requests in flight.</summary>
+    public long Count => Volatile.Read(ref _count);
+
+    public bool TryEnter(int payloadBytes)
+    {
+        long bytes = OverheadBytes + payloadBytes;
+        int scaleNumerator = Volatile.Read(ref _scaleNumerator);
+        long count = Interlocked.Increment(ref _count);
+        long groupBytes = Interlocked.Add(ref _bytes, bytes);
+        long freeBytes = memory.BytesMax - memory.UsedBytes;
+        bool fits = count == 1
+            || (count <= countMax * scaleNumerator / ScaleDenominator && groupBytes <= freeBytes / ScaleDenominator * scaleNumerator);
+        if (fits && memory.TryReserve(bytes))
+            return true;
+        DecrementCounters(bytes);
+        return false;
+    }
+
+    public void Leave(int payloadBytes)
+    {
+        long bytes = OverheadBytes + payloadBytes;
+        DecrementCounters(bytes);
+        memory.Release(bytes);
+    }
+
+    /// <summary>Called once per tick. Shrinks the limits by a quarter while requests wait too long, and otherwise grows them again.</summary>
+    public void AdjustLimits(bool isBacklogged) =>
+        Volatile.Write(ref _scaleNumerator, isBacklogged
+            ? Math.Max(1, _scaleNumerator * 3 / 4)
+            : Math.Min(ScaleDenominator, _scaleNumerator + ScaleGrowthPerTick));
+
+    private void DecrementCounters(long bytes)
+    {
+        Interlocked.Decrement(ref _count);
+        Interlocked.Add(ref _bytes, -bytes);
+    }
+}

@@ -1,0 +1,83 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Limits;
+
+/// <summary>
+/// Tracks the entries that the cores of all groups hold in memory, and sets each group's limits. Only the loop assigns limits, and any thread may
+/// read the totals.
+/// </summary>
+/// <remarks>
+/// Half of the budget is shared on demand. A group may take at most half of what other groups have left, so several stuck groups still leave some
+/// free. The other half is divided equally, and guarantees that each group can keep entries for its followers and apply a page of at least one entry.
+/// </remarks>
+/// <param name="cachedBytesMax">The limit for entries that are already on disk.</param>
+/// <param name="unwrittenBytesMax">The limit for entries that are not yet on disk.</param>
+/// <param name="batchBytesMax">The most bytes that a core accepts at a time. It accepts that many as long as any memory is left.</param>
+internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenBytesMax, long batchBytesMax)
+{
+    // Kept small, because every garbage collection copies the entries in memory: with 32 MiB, a busy node's pauses were eight times as long as with 1
+    // MiB. A follower that is further behind is served from the log files, which are then still in the page cache.
+    private const long WindowBytesMax = 1024 * 1024;
+
+    // A group can hold twice its apply limit: the pages being applied, and as many bytes again that wait to be applied, in addition to its window.
+    private const int ApplyLimitFactor = 2;
+
+    // The apply limit of a group that has the host to itself.
+    private readonly long _applyBytesMax = Math.Min(8 * 1024 * 1024, cachedBytesMax / 4 / ApplyLimitFactor);
+    private readonly MemoryQuota _cached = new(cachedBytesMax);
+    private readonly MemoryQuota _unwritten = new(unwrittenBytesMax);
+    private int _groupCount;
+
+    /// <summary>The limit for entries that are already on disk, in bytes.</summary>
+    public long CachedBytesMax => _cached.BytesMax;
+
+    /// <summary>The memory used by entries that are already on disk, in bytes.</summary>
+    public long CachedBytes => _cached.UsedBytes;
+
+    /// <summary>The limit for entries that are not yet on disk, in bytes.</summary>
+    public long UnwrittenBytesMax => _unwritten.BytesMax;
+
+    /// <summary>The bytes of entries that are not yet on disk.</summary>
+    public long UnwrittenBytes => _unwritten.UsedBytes;
+
+    /// <summary>Whether the disk's backlog is so large that no group accepts entries.</summary>
+    public bool IsFull => UnwrittenBytes >= SingleGroupUnwrittenBytesMax;
+
+    /// <summary>The unwritten bytes at which a sole group stops accepting entries.</summary>
+    public long SingleGroupUnwrittenBytesMax => UnwrittenBytesMax - batchBytesMax;
+
+    /// <summary>Whether any of the on-demand half is left.</summary>
+    public bool HasSharedCapacity => CachedBytes < cachedBytesMax / 2;
+
+    public void OnGroupAdded() => Interlocked.Increment(ref _groupCount);
+
+    public void OnGroupRemoved() => Interlocked.Decrement(ref _groupCount);
+
+    /// <summary>Returns a group's current limits.</summary>
+    /// <param name="usage">The group's current usage.</param>
+    public EntryLimits LimitsFor(in GroupMemoryUsage usage)
+    {
+        int groups = Math.Max(1, Volatile.Read(ref _groupCount));
+        long window = cachedBytesMax / 4 / groups;
+        long minApplyBytes = Math.Max(1, cachedBytesMax / 4 / ApplyLimitFactor / groups);
+        long freeBytes = cachedBytesMax / 2 - (CachedBytes - usage.CachedBytes);
+        long unwritten = SingleGroupUnwrittenBytesMax - (UnwrittenBytes - usage.UnwrittenBytes);
+        return new EntryLimits(
+            Math.Min(WindowBytesMax, window),
+            Math.Clamp(freeBytes / 2 / ApplyLimitFactor, minApplyBytes, Math.Max(minApplyBytes, _applyBytesMax)),
+            Math.Max(0, groups == 1 ? unwritten : unwritten / 2));
+    }
+
+    /// <summary>Whether a group's limit is lower than it would be without other groups.</summary>
+    public bool IsApplyLimitReduced(in EntryLimits limits) => limits.ApplyBytes < _applyBytesMax;
+
+    /// <summary>Updates a group's usage.</summary>
+    public void UpdateUsage(ref GroupMemoryUsage usage, in GroupMemoryUsage current)
+    {
+        if (current.CachedBytes != usage.CachedBytes)
+            _cached.Reserve(current.CachedBytes - usage.CachedBytes);
+        if (current.UnwrittenBytes != usage.UnwrittenBytes)
+            _unwritten.Reserve(current.UnwrittenBytes - usage.UnwrittenBytes);
+        usage = current;
+    }
+}

@@ -1,6 +1,0 @@
-namespace RaftKv.Node.Limits;
-
-/// <summary>The memory that one group's core holds.</summary>
-/// <param name="Held">Bytes of entries that are on disk or have been passed to the state machine.</param>
-/// <param name="Unwritten">Bytes of entries that are not yet on disk.</param>
-internal readonly record struct GroupEntryUsage(long Held, long Unwritten);

@@ -1,0 +1,35 @@
+namespace RaftKv.Node.Limits;
+
+/// <summary>Tracks the usage of one share of a host's memory budget. Thread-safe.</summary>
+internal sealed class MemoryQuota(long bytesMax)
+{
+    private long _usedBytes;
+
+    /// <summary>The limit in bytes.</summary>
+    public long BytesMax => bytesMax;
+
+    /// <summary>The approximate number of bytes in use.</summary>
+    public long UsedBytes => Volatile.Read(ref _usedBytes);
+
+    /// <summary>
+    /// Reserves bytes unless that would exceed the limit. It never overshoots, even briefly, because metrics would show that and other callers would
+    /// be rejected.
+    /// </summary>
+    public bool TryReserve(long bytes)
+    {
+        long used = UsedBytes;
+        while (used + bytes <= bytesMax)
+        {
+            long before = Interlocked.CompareExchange(ref _usedBytes, used + bytes, used);
+            if (before == used)
+                return true;
+            used = before;
+        }
+        return false;
+    }
+
+    /// <summary>Accounts for bytes that are already in use. The caller has ensured that they fit.</summary>
+    public void Reserve(long bytes) => Interlocked.Add(ref _usedBytes, bytes);
+
+    public void Release(long bytes) => Interlocked.Add(ref _usedBytes, -bytes);
+}

@@ -1,0 +1,26 @@
+using RaftKv.Raft;
+using RaftKv.Storage;
+
+namespace RaftKv.Node;
+
+/// <summary>What the node needs from the key-value store's state machine, beyond the public interfaces.</summary>
+internal interface IStoreStateMachine : IStateMachine
+{
+    /// <summary>
+    /// Damage that any reader or writer has found in the state; null if there is none. <see cref="IMachineReceiver.Install"/> resets it to null, and
+    /// works even after the damage has caused a batch to fail. The node reads it at every tick, so it must not block.
+    /// </summary>
+    StorageCorruptException? Damage { get; }
+
+    /// <summary>Receives the eraser of the log that holds this state machine's commands. The node calls it before it starts.</summary>
+    void AttachLogEraser(ILogEraser log);
+
+    /// <summary>Opens a snapshot in the best encoding that every member can read while a machine format is active.</summary>
+    IMachineSnapshot OpenSnapshot(int activeFormat);
+
+    /// <summary>
+    /// Returns a command that records that a member is removed automatically, and so keeps its files. Returns null if the machine format has no such
+    /// command. It is called on the leader's Raft loop, so it must not block.
+    /// </summary>
+    byte[]? CreateMemberRemovalCommand(NodeId member, string? address, int format);
+}

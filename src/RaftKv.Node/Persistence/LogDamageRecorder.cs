@@ -1,0 +1,55 @@
+using System.Buffers.Binary;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Persistence;
+
+/// <summary>
+/// Records, as soon as the log is opened, which groups may have lost data to damage. Later writes would hide the evidence from the next start.
+/// </summary>
+internal static class LogDamageRecorder
+{
+    // The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was quarantined (renamed).
+    private const long MarkerGroup = long.MaxValue;
+    private const int MarkerBytes = 9;
+
+    /// <summary>Marks the groups that may have lost an unknown amount of data, and records whether a whole group may have been lost.</summary>
+    /// <param name="log">The log, just opened.</param>
+    /// <param name="epoch">A random number for this opening of the log.</param>
+    /// <param name="hasQuarantinedFiles">Whether quarantined (renamed) log files still exist.</param>
+    /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
+    public static void Write(WriteAheadLog log, long epoch, bool hasQuarantinedFiles)
+    {
+        bool isNewLog = log.Groups.Count == 0;
+        WalBatch batch = new();
+        foreach (long group in log.Recovery.DoubtfulGroups.Where(group => group != MarkerGroup))
+        {
+            ReadOnlyMemory<byte> stored = log.State(group);
+            PersistedGroupState? state = stored.IsEmpty
+                ? new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty)
+                : PersistedGroupState.Decode(stored.Span);
+            if (state is { MayHaveLostData: false })
+                batch.SetState(group, (state with { MayHaveLostData = true }).Encode());
+        }
+        bool isLost = hasQuarantinedFiles && (isNewLog || WasPreviousLogLost(log));
+        if (log.Recovery.MayLackGroups || isLost != WasPreviousLogLost(log))
+        {
+            Span<byte> marker = stackalloc byte[MarkerBytes];
+            BinaryPrimitives.WriteInt64LittleEndian(marker, epoch);
+            marker[^1] = isLost ? (byte)1 : (byte)0;
+            batch.SetState(MarkerGroup, marker);
+        }
+        log.Append(batch);
+    }
+
+    /// <summary>Whether an earlier log was quarantined as unreadable. It may have contained a group that this log lacks.</summary>
+    internal static bool WasPreviousLogLost(WriteAheadLog log) => log.State(MarkerGroup) is { Length: MarkerBytes } marker && marker.Span[^1] == 1;
+
+    /// <summary>Returns the epoch for a group that is not in the log. It changes after any damage that may have destroyed a whole group.</summary>
+    internal static long EpochForNewGroup(WriteAheadLog log)
+    {
+        ReadOnlyMemory<byte> marker = log.State(MarkerGroup);
+        return marker.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(marker.Span);
+    }
+}

@@ -1,0 +1,46 @@
+using System.Buffers.Binary;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Persistence;
+
+/// <summary>
+/// A snapshot installation that is recorded in the log before the state machine is touched. After a crash, the state machine's position shows whether
+/// it took place, and startup then completes or abandons it.
+/// </summary>
+internal sealed record PendingSnapshotInstall(LogPosition Position, Configuration Configuration)
+{
+    private const int FixedBytes = 16;
+
+    public byte[] Encode()
+    {
+        byte[] configuration = ConfigurationCodec.Encode(Configuration);
+        byte[] bytes = new byte[FixedBytes + configuration.Length];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, Position.Term.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8), Position.Index.Value);
+        configuration.CopyTo(bytes, FixedBytes);
+        return bytes;
+    }
+
+    /// <summary>Consumes a length-prefixed record from the start of the span. A length of 0 yields null.</summary>
+    public static bool TryRead(ref ReadOnlySpan<byte> rest, out PendingSnapshotInstall? pending)
+    {
+        pending = null;
+        if (rest.Length < sizeof(int))
+            return false;
+        int length = BinaryPrimitives.ReadInt32LittleEndian(rest);
+        rest = rest[sizeof(int)..];
+        if (length == 0)
+            return true;
+        if (length < FixedBytes || length > rest.Length
+            || !ConfigurationCodec.TryDecode(rest[FixedBytes..length], out Configuration configuration))
+        {
+            return false;
+        }
+        LogPosition position = new(
+            new Term(BinaryPrimitives.ReadInt64LittleEndian(rest)), new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(rest[8..])));
+        pending = new PendingSnapshotInstall(position, configuration);
+        rest = rest[length..];
+        return true;
+    }
+}

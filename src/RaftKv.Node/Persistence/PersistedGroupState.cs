@@ -1,0 +1,164 @@
+using System.Buffers.Binary;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Persistence;
+
+/// <summary>
+/// A group's state blob in the log: the hard state, the log's base, and the indexes of the configuration entries, so that startup needs to read only
+/// those.
+/// </summary>
+/// <remarks>
+/// <code>
+/// version (3): 1 byte
+/// flags: 1 byte (1: doubtful, 2: distrusted, plus 4 times the number of rebuilds)
+/// epoch, moved to, term, voted for, commit, base term, base index: 8 bytes each
+/// number of configuration entries: 4 bytes; their indexes, ascending: 8 bytes each
+/// length of the pending installation, or 0: 4 bytes; its term and index: 8 bytes each; its configuration
+/// the configuration at the base
+/// </code>
+/// Numbers are little-endian. Version 1 had nothing between the base and its configuration. Versions 1 and 2 had no flags, epoch or
+/// "moved to". The log's own checksum covers the blob.
+/// </remarks>
+internal sealed record PersistedGroupState(HardState HardState, LogPosition Base, Configuration Configuration)
+{
+    private const byte Version = 3;
+    private const int FixedBytes = 58;
+    private const int RecoveryFieldsBytes = 17;
+    private const int RaftFieldsBytes = 40;
+    private const byte MayHaveLostDataFlag = 1;
+    private const byte NeedsStateRebuildFlag = 2;
+    private const int RebuildsShift = 2;
+    private const byte FlagsMax = MayHaveLostDataFlag | NeedsStateRebuildFlag | (RebuildsMax << RebuildsShift);
+
+    /// <summary>The count of rebuilds saturates at this value.</summary>
+    public const int RebuildsMax = 3;
+
+    /// <summary>The entries after the base that carry configurations, ascending.</summary>
+    public LogIndex[] ConfigurationIndexes { get; init; } = [];
+
+    /// <summary>
+    /// Whether damage may have destroyed newer states or the last entries. The member takes no part in Raft until it is readmitted.
+    /// </summary>
+    public bool MayHaveLostData { get; init; }
+
+    /// <summary>Whether the state machine's state is untrusted. The member takes no part in Raft until a snapshot has replaced it.</summary>
+    public bool NeedsStateRebuild { get; init; }
+
+    /// <summary>The number of rebuilds since the whole state last matched the majority's. It saturates at a limit.</summary>
+    public int RebuildCount { get; init; }
+
+    /// <summary>
+    /// Distinguishes this log from an earlier one that was lost on the same disk. It is part of the incarnation that the group's messages carry. 0 if
+    /// nothing was ever lost.
+    /// </summary>
+    public long Epoch { get; init; }
+
+    /// <summary>The number under which the group was restarted after its log was discarded, or 0 if it has not moved.</summary>
+    public long MovedToWalGroupId { get; init; }
+
+    /// <summary>The snapshot that is being installed, or null.</summary>
+    public PendingSnapshotInstall? InstallingSnapshot { get; init; }
+
+    public byte[] Encode()
+    {
+        byte[] configuration = ConfigurationCodec.Encode(Configuration);
+        byte[] installing = InstallingSnapshot?.Encode() ?? [];
+        int indexesOffset = FixedBytes + sizeof(int);
+        int installOffset = indexesOffset + ConfigurationIndexes.Length * sizeof(long);
+        byte[] bytes = new byte[installOffset + sizeof(int) + installing.Length + configuration.Length];
+        bytes[0] = Version;
+        bytes[1] =
+            (byte)((MayHaveLostData ? MayHaveLostDataFlag : 0) | (NeedsStateRebuild ? NeedsStateRebuildFlag : 0) | (RebuildCount << RebuildsShift));
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Epoch);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), MovedToWalGroupId);
+        Span<byte> raftFields = bytes.AsSpan(1 + RecoveryFieldsBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields, HardState.Term.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[8..], HardState.VotedFor.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[16..], HardState.Commit.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[24..], Base.Term.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[32..], Base.Index.Value);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedBytes), ConfigurationIndexes.Length);
+        for (int i = 0; i < ConfigurationIndexes.Length; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(indexesOffset + i * sizeof(long)), ConfigurationIndexes[i].Value);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(installOffset), installing.Length);
+        installing.CopyTo(bytes, installOffset + sizeof(int));
+        configuration.CopyTo(bytes, bytes.Length - configuration.Length);
+        return bytes;
+    }
+
+    /// <summary>Returns null if the bytes are not a state blob of a known version.</summary>
+    public static PersistedGroupState? Decode(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.Length < FixedBytes - RecoveryFieldsBytes || bytes[0] is < 1 or > Version)
+            return null;
+        byte version = bytes[0];
+        int recoveryFieldsBytes = version < Version ? 0 : RecoveryFieldsBytes;
+        if (bytes.Length < FixedBytes - RecoveryFieldsBytes + recoveryFieldsBytes || (recoveryFieldsBytes > 0 && bytes[1] > FlagsMax))
+            return null;
+        ReadOnlySpan<byte> raftFields = bytes[(1 + recoveryFieldsBytes)..];
+        ReadOnlySpan<byte> rest = raftFields[RaftFieldsBytes..];
+        LogIndex[] indexes = [];
+        PendingSnapshotInstall? installing = null;
+        if (version > 1 && !(TryReadIndexes(ref rest, out indexes) && PendingSnapshotInstall.TryRead(ref rest, out installing)))
+            return null;
+        if (!ConfigurationCodec.TryDecode(rest, out Configuration configuration))
+            return null;
+        HardState hardState = new(
+            new Term(BinaryPrimitives.ReadInt64LittleEndian(raftFields)),
+            new NodeId(BinaryPrimitives.ReadInt64LittleEndian(raftFields[8..])),
+            new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(raftFields[16..])));
+        LogPosition start = new(
+            new Term(BinaryPrimitives.ReadInt64LittleEndian(raftFields[24..])),
+            new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(raftFields[32..])));
+        return new PersistedGroupState(hardState, start, configuration)
+        {
+            ConfigurationIndexes = indexes,
+            InstallingSnapshot = installing,
+            MayHaveLostData = recoveryFieldsBytes > 0 && (bytes[1] & MayHaveLostDataFlag) != 0,
+            NeedsStateRebuild = recoveryFieldsBytes > 0 && (bytes[1] & NeedsStateRebuildFlag) != 0,
+            RebuildCount = recoveryFieldsBytes > 0 ? bytes[1] >> RebuildsShift : 0,
+            Epoch = recoveryFieldsBytes > 0 ? BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]) : 0,
+            MovedToWalGroupId = recoveryFieldsBytes > 0 ? BinaryPrimitives.ReadInt64LittleEndian(bytes[10..]) : 0,
+        };
+    }
+
+    /// <summary>Returns the state after appending entries, which overwrite the log from their first index on.</summary>
+    public PersistedGroupState AfterAppend(ReadOnlySpan<Entry> appended)
+    {
+        if (appended.IsEmpty)
+            return this;
+        int keptCount = ConfigurationIndexes.Length;
+        while (keptCount > 0 && ConfigurationIndexes[keptCount - 1] >= appended[0].Index)
+            keptCount--;
+        List<LogIndex>? added = null;
+        foreach (Entry entry in appended)
+        {
+            if (entry.Kind == EntryKind.Configuration)
+                (added ??= []).Add(entry.Index);
+        }
+        return keptCount == ConfigurationIndexes.Length && added is null
+            ? this
+            : this with { ConfigurationIndexes = [.. ConfigurationIndexes.AsSpan(0, keptCount), .. added ?? []] };
+    }
+
+    private static bool TryReadIndexes(ref ReadOnlySpan<byte> rest, out LogIndex[] indexes)
+    {
+        indexes = [];
+        if (rest.Length < sizeof(int))
+            return false;
+        int count = BinaryPrimitives.ReadInt32LittleEndian(rest);
+        rest = rest[sizeof(int)..];
+        if (count < 0 || rest.Length / sizeof(long) < count)
+            return false;
+        indexes = new LogIndex[count];
+        for (int i = 0; i < count; i++)
+        {
+            indexes[i] = new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(rest[(i * sizeof(long))..]));
+            if (i > 0 && indexes[i] <= indexes[i - 1])
+                return false;
+        }
+        rest = rest[(count * sizeof(long))..];
+        return true;
+    }
+}

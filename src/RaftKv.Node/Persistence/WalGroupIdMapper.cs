@@ -1,0 +1,85 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Persistence;
+
+/// <summary>
+/// Manages the numbers under which a log stores groups. A group uses its ID until its log is discarded. It then gets a reserved number, and its ID
+/// redirects there (<see cref="PersistedGroupState.MovedToWalGroupId"/>).
+/// </summary>
+internal static class WalGroupIdMapper
+{
+    /// <summary>The first reserved number. Group IDs are smaller.</summary>
+    public const long FirstReservedId = 1L << 62;
+
+    /// <summary>Returns an unused reserved number.</summary>
+    public static long FindUnused(WriteAheadLog log)
+    {
+        IReadOnlyList<long> taken = log.Groups;
+        long number = FirstReservedId;
+        while (taken.Contains(number))
+            number++;
+        return number;
+    }
+
+    /// <summary>Returns the groups in a log, except forgotten ones, in ascending order.</summary>
+    public static IReadOnlyList<GroupId> ListStoredGroups(WriteAheadLog log) =>
+    [
+        .. log.Groups.Where(number => number < FirstReservedId && !log.State(number).IsEmpty && !IsForgotten(log, number))
+            .Select(number => new GroupId(number)),
+    ];
+
+    /// <summary>Returns the group that uses a number, or null if the log under that number was discarded.</summary>
+    public static GroupId? FindOwningGroup(WriteAheadLog log, long number)
+    {
+        foreach (long id in number < FirstReservedId ? [number] : log.Groups.Where(static id => id < FirstReservedId))
+        {
+            if ((PersistedGroupState.Decode(log.State(id).Span) is { MovedToWalGroupId: not 0 } moved ? moved.MovedToWalGroupId : id) == number)
+                return new GroupId(id);
+        }
+        return null;
+    }
+
+    /// <summary>Forgets a group that is not running. The log releases its entries and keeps a tombstone.</summary>
+    /// <param name="log">The log.</param>
+    /// <param name="group">The group. Nothing is written if the log does not have it.</param>
+    /// <param name="epoch">
+    /// A random, nonzero number. If the group runs here again, it has a new incarnation, and is not part of the quorum until the others readmit it.
+    /// Its vote is kept.
+    /// </param>
+    /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
+    public static void Forget(WriteAheadLog log, GroupId group, long epoch)
+    {
+        if (!log.State(group.Value).IsEmpty && !IsForgotten(log, group.Value))
+            new EntryStore(log, group, Configuration.Empty).Repair.BeginAnew(epoch, LogPosition.Zero);
+    }
+
+    /// <summary>
+    /// Releases entries under numbers that no group uses any more. They remain if a crash occurs after a move is recorded but before they are
+    /// released.
+    /// </summary>
+    public static void ReleaseAbandoned(WriteAheadLog log)
+    {
+        // In a damaged log it is not certain which numbers are unused, so keep everything.
+        if (log.Recovery.Damage.Count > 0)
+            return;
+        HashSet<long> used = [];
+        foreach (long number in log.Groups.Where(number => number < FirstReservedId))
+        {
+            ReadOnlyMemory<byte> stored = log.State(number);
+            PersistedGroupState? state = PersistedGroupState.Decode(stored.Span);
+            if (!stored.IsEmpty && state is not { MayHaveLostData: false })
+                return;
+            used.Add(state is { MovedToWalGroupId: not 0 } ? state.MovedToWalGroupId : number);
+        }
+        foreach (long number in log.Groups.Where(number => !used.Contains(number) && log.LastIndex(number) >= log.FirstIndex(number)))
+            log.Release(number, log.LastIndex(number));
+    }
+
+    private static bool IsForgotten(WriteAheadLog log, long number) =>
+        PersistedGroupState.Decode(log.State(number).Span) is { MovedToWalGroupId: not 0 } moved
+        && PersistedGroupState.Decode(log.State(moved.MovedToWalGroupId).Span) is { Base.Index.Value: 0, MayHaveLostData: false } state
+        && state.Configuration.Members() is []
+        && log.LastIndex(moved.MovedToWalGroupId) < log.FirstIndex(moved.MovedToWalGroupId);
+}

@@ -1,0 +1,58 @@
+namespace RaftKv;
+
+/// <summary>Detects paths that were not meant as a local folder, although the file system would accept them as one.</summary>
+internal static class LocalPathValidator
+{
+    /// <summary>Returns an error message that includes the setting and the correction, or null if the path is a plain local path.</summary>
+    public static string? FindError(string setting, string? path)
+    {
+        if (string.IsNullOrWhiteSpace(path))
+            return null;
+        if (IsConnectionString(path))
+            return $"{setting} is a connection string, not a path. For backups, set AZURE_STORAGE_CONNECTION_STRING and write azblob://container.";
+        return DescribeProblem(path) is { } problem
+            ? $"{setting} is '{UrlRedactor.RedactUrl(path).ReplaceLineEndings("\\n")}', which {problem}."
+            : null;
+    }
+
+    /// <summary>
+    /// Checks a path in the same way, but accepts it if it exists, because an earlier release may have stored data under that literal name.
+    /// </summary>
+    /// <param name="setting">The name of the setting.</param>
+    /// <param name="path">Its value.</param>
+    /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
+    public static string? FindErrorUnlessExists(string setting, string? path, string root = "") =>
+        FindError(setting, path) is { } error && !Path.Exists(Path.Combine(root, path!)) ? error : null;
+
+    /// <summary>Returns a path that is safe to print. If the value is a URL or a connection string, its secret is removed.</summary>
+    public static string? Redact(string? path) => path is null ? null : IsConnectionString(path) ? "…" : UrlRedactor.RedactUrl(path);
+
+    /// <summary>Whether a path is a folder or lies below it. Symbolic links are not followed.</summary>
+    public static bool IsInside(string path, string folder) => Path.GetRelativePath(folder, path) is var relative
+        && !Path.IsPathRooted(relative) && relative.Split(Path.DirectorySeparatorChar)[0] != "..";
+
+    private static string? DescribeProblem(string path)
+    {
+        if (path.Any(char.IsControl) || path.Trim().Length != path.Length || path[0] is '"' or '\'')
+            return "has quotes, spaces or a line break around it. Remove them";
+        string? reason = IsWindowsPath(path) ? OperatingSystem.IsWindows() ? null : "is a Windows path. Write a path that is valid on this operating "
+            + "system"
+            : IsRemote(path) ? "is a URL or a remote location, not a path. Only backups accept URLs, and only those of S3 (s3://) and Azure Blob "
+                + "Storage. Mount the storage and write the path of the mount point"
+            : NeedsShellExpansion(path) ? "begins with ~ or a variable, and only a shell expands those. Write the full path"
+            : null;
+        return reason is null ? null : $"{reason}, or write './{UrlRedactor.RedactUrl(path)}' if you mean a local folder of that name";
+    }
+
+    private static bool IsConnectionString(string path) =>
+        path.Contains("AccountKey=", StringComparison.Ordinal) || path.Contains("SharedAccessSignature=", StringComparison.Ordinal);
+
+    private static bool IsWindowsPath(string path) => path is ['\\', '\\', ..] || (path is [_, ':', '\\' or '/', ..] && char.IsAsciiLetter(path[0]));
+
+    // Matches s3://bucket, host:/export and user@host:folder, but not a name with a time such as backup-12:00.
+    private static bool IsRemote(string path) => path.Split('/', '\\') is [var first, .. var rest]
+        && ((first is [_, .., ':'] && rest.Length > 0)
+            || (first.IndexOf('@', StringComparison.Ordinal) is > 0 and var at && first.IndexOf(':', at) > 0));
+
+    private static bool NeedsShellExpansion(string path) => path is ['~', ..] or ['$', _, ..] || (path[0] == '%' && path.IndexOf('%', 1) > 1);
+}

@@ -1,0 +1,23 @@
+namespace RaftKv;
+
+/// <summary>Keeps the secrets that URLs can carry out of messages.</summary>
+internal static class UrlRedactor
+{
+    /// <summary>Removes the user, the password and the query from each URL in a text, even from one that is malformed.</summary>
+    public static string Redact(string text) => string.Join(' ', text.Split(' ').Select(RedactUrl));
+
+    /// <summary>Redacts a text that contains at most one URL, whose secret may contain spaces.</summary>
+    public static string RedactUrl(string text)
+    {
+        int start = text.IndexOf(":/", StringComparison.Ordinal);
+        if (start < 0)
+            return text;
+        start += text.AsSpan(start).StartsWith("://") ? 3 : 2;
+        // Cut at the last @, because an unescaped password may contain any character. After a ?, the @ may be in the query, so hide everything.
+        int at = text.LastIndexOf('@');
+        int query = text.IndexOf('?', start);
+        if (query >= 0 && query < at)
+            return $"{text[..start]}…";
+        return text[..start] + text[Math.Max(start, at + 1)..(query < 0 ? text.Length : query)];
+    }
+}

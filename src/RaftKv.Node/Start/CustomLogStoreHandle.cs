@@ -1,0 +1,173 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>The application's <see cref="ILogStore"/>, verified to belong to a data directory.</summary>
+/// <remarks>
+/// The identity file in the data directory records which log is in the store, for the same reason as with a <see cref="LogDirectory"/>. Writing that
+/// file is the commit point of a move. Until then the log in <c>wal</c> is valid, and afterwards the copy is.
+/// </remarks>
+internal sealed class CustomLogStoreHandle : IDisposable
+{
+    private const string FolderName = "log";
+
+    private readonly IStorageDirectory _root;
+    private readonly IStorageDirectory _folder;
+    private readonly ILogger _logger;
+    private IDisposable? _lock;
+    private ILogStore? _store;
+
+    // The log that the check opened is reused, because opening reads every entry.
+    private WriteAheadLog? _openedLog;
+
+    private CustomLogStoreHandle(IStorageDirectory root, IStorageDirectory folder, ILogger logger) =>
+        (_root, _folder, _logger) = (root, folder, logger);
+
+    private string Name => $"{_store!.GetType().Name} (given {_folder.Path})";
+
+    /// <summary>Opens the store. No log is changed.</summary>
+    /// <param name="root">The data directory.</param>
+    /// <param name="identity">The data directory's identity, or null if it has none yet.</param>
+    /// <param name="options">The options, with <see cref="RaftNodeOptions.OpenLog"/> set.</param>
+    /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
+    public static CustomLogStoreHandle Open(IStorageDirectory root, NodeIdentity? identity, RaftNodeOptions options)
+    {
+        if (identity?.ExternalLogLocation is { StoreIdentity: null } location)
+        {
+            throw DirectoryErrors.WrongDirectory(
+                $"The log of the member in {root.Path} is in {location.Path}. Before you set OpenLog, move those files to "
+                + $"{Path.Combine(root.Path, LogDirectory.DefaultFolderName)} and start the member once without LogDirectory and OpenLog.");
+        }
+        IStorageDirectory folder = options.LogDirectory is { } path
+            ? LogDirectory.OpenExternal(root, identity, path)
+            : root.OpenDirectory(FolderName);
+        CustomLogStoreHandle log = new(root, folder, options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance);
+        try
+        {
+            log._lock = options.LogDirectory is null ? null : DirectoryErrors.Lock(folder);
+            log._store = OpenStore(options.OpenLog!, folder.Path);
+            log._openedLog = WriteAheadLog.OpenExisting(log._store, root);
+            log.VerifyOwnership(identity);
+            return log;
+        }
+        catch
+        {
+            log.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Records that the log is in the store. A log in <c>wal</c> is moved there first, and a missing log is created.</summary>
+    public void MigrateAndRecordLocation(NodeIdentity identity)
+    {
+        if (identity.ExternalLogLocation is null)
+            CopyOrCreateLog(identity);
+        NodeIdentity claimed = identity with
+        {
+            ExternalLogLocation = new LogLocation(_folder.Path, _openedLog?.Identity ?? identity.ExternalLogLocation!.StoreIdentity),
+        };
+        if (claimed != identity)
+            IdentityFile.Replace(_root, claimed);
+        LogDirectory.DeleteDefaultLog(_root);
+    }
+
+    /// <summary>Opens the log. The caller closes it before this instance.</summary>
+    public WriteAheadLog OpenLog()
+    {
+        (WriteAheadLog? found, _openedLog) = (_openedLog, null);
+        return found ?? Reopen();
+    }
+
+    public void Dispose()
+    {
+        _openedLog?.Dispose();
+        (ILogStore? store, _store) = (_store, null);
+        try
+        {
+            store?.Dispose();
+        }
+        catch (Exception e)
+        {
+            // Only logged: everything acknowledged was flushed, and this error must not hide the reason why the member stops.
+            NodeLog.LogStoreNotClosed(_logger, _root.Path, e);
+        }
+        _lock?.Dispose();
+        _folder.Dispose();
+    }
+
+    private static ILogStore OpenStore(Func<string, ILogStore> open, string folder)
+    {
+        try
+        {
+            return open(folder) ?? throw new InvalidOperationException("The OpenLog delegate returned null.");
+        }
+        catch (Exception e)
+        {
+            throw new StorageIoException($"OpenLog failed for {folder}: {e.Message}", e);
+        }
+    }
+
+    private static bool HaveSameContent(WriteAheadLog first, WriteAheadLog other) =>
+        first.Identity == other.Identity && first.Groups.SequenceEqual(other.Groups) && first.Groups.All(group =>
+            first.LastIndex(group) == other.LastIndex(group) && first.State(group).Span.SequenceEqual(other.State(group).Span)
+            && first.TagRuns(group).SequenceEqual(other.TagRuns(group)));
+
+    private WriteAheadLog Reopen() =>
+        WriteAheadLog.OpenExisting(_store!, _root)
+        ?? throw new StorageFailedException(
+            $"The log store {Name} does not return what it has just flushed: the log was empty when it was read back.");
+
+    private void VerifyOwnership(NodeIdentity? identity)
+    {
+        if (identity?.ExternalLogLocation is { } location && _openedLog is null)
+            throw DirectoryErrors.LogMissing(_root, location, $"the log store {Name} is empty");
+        if (_openedLog is null || _openedLog.Identity == identity?.ExternalLogLocation?.StoreIdentity
+            || (identity is { ExternalLogLocation: null } && IsFromInterruptedStart(identity)))
+            return;
+        string remedy = identity?.ExternalLogLocation is null
+            ? "Use an empty log store. If the data directory that belongs to that log is lost permanently, empty the store."
+            : "Use the log store that the member had before.";
+        throw DirectoryErrors.WrongDirectory($"The log store {Name} holds a log that does not belong to {_root.Path}. {remedy}");
+    }
+
+    private bool IsFromInterruptedStart(NodeIdentity identity) =>
+        (_openedLog!.Identity == (long)identity.Incarnation && _openedLog.Groups.Count == 0)
+            || WithDefaultLog(defaultLog => HaveSameContent(defaultLog, _openedLog));
+
+    private void CopyOrCreateLog(NodeIdentity identity)
+    {
+        if (_openedLog is { Groups.Count: > 0 })
+            return;
+        _openedLog?.Dispose();
+        if (!WithDefaultLog(CopyToStore))
+            WriteAheadLog.Create(_store!, (long)identity.Incarnation);
+        _openedLog = Reopen();
+    }
+
+    private bool CopyToStore(WriteAheadLog defaultLog)
+    {
+        // Refuse to move a damaged log, because its copy would look intact.
+        if (defaultLog.Recovery.DoubtfulGroups.Count > 0 || defaultLog.Recovery.MayLackGroups)
+        {
+            throw new StorageIoException(
+                $"The log in {_root.Path} is damaged, so it is not moved to the custom log store. Run the member without OpenLog until log "
+                + "compaction has removed the damaged part.");
+        }
+        defaultLog.CopyTo(_store!);
+        return true;
+    }
+
+    // Returns false if there is no log in the folder wal.
+    private bool WithDefaultLog(Func<WriteAheadLog, bool> use)
+    {
+        using IStorageDirectory files = _root.OpenDirectory(LogDirectory.DefaultFolderName);
+        if (LogDirectory.ListLogFiles(files).Length == 0)
+            return false;
+        using WriteAheadLog defaultLog = WriteAheadLog.Open(files, new WalOptions { KeepWhatFollowsDamage = true });
+        return use(defaultLog);
+    }
+}

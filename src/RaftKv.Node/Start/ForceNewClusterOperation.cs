@@ -1,0 +1,93 @@
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>
+/// Moves a directory to a new cluster in which its member is the only one. Writing the file with the next identity is the commit point. Before it,
+/// the directory belongs to the old cluster. After it, the next process to open the directory completes the remaining steps, which are idempotent.
+/// </summary>
+internal static class ForceNewClusterOperation
+{
+    /// <summary>The result of inspecting one group.</summary>
+    public readonly record struct GroupInspection(GroupId Group, EntryStore Store, RaftRestore Restored, string? SkipReason);
+
+    /// <summary>Completes a move that a crash interrupted after the commit point. Does nothing otherwise.</summary>
+    /// <param name="directory">The directory, whose log has been located.</param>
+    public static void ResumeIfInterrupted(DataDirectory directory)
+    {
+        if (IdentityFile.ReadPending(directory.Root) is not { } nextIdentity)
+            return;
+        using WriteAheadLog log = directory.OpenCurrentLog();
+        Complete(directory.Root, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, machineApplied: null)]);
+    }
+
+    /// <summary>Writes the next identity and completes the move.</summary>
+    public static void Begin(IStorageDirectory root, WriteAheadLog log, NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> groups)
+    {
+        IdentityFile.WritePending(root, nextIdentity);
+        Complete(root, log, nextIdentity.NodeId, groups);
+    }
+
+    /// <summary>Inspects every group in a log.</summary>
+    /// <param name="log">The log.</param>
+    /// <param name="self">The member.</param>
+    /// <param name="machineApplied">Returns a group's last applied entry. Null if that was already checked.</param>
+    /// <exception cref="RaftKvException">A group's log is damaged, or does not match its state machine.</exception>
+    public static IEnumerable<GroupInspection> InspectGroups(WriteAheadLog log, NodeId self, Func<GroupId, LogPosition>? machineApplied)
+    {
+        foreach (long number in log.Groups)
+        {
+            GroupId group = new(number);
+            if (number >= WalGroupIdMapper.FirstReservedId || log.State(number).IsEmpty)
+                continue;
+            EntryStore store = new(log, group, Configuration.Empty);
+            if (!store.Repair.Damage.IsNone)
+                throw StopReasons.IrreparableLog(store.Repair.Damage.Places);
+            if (SkipReason(store, self) is { } reason)
+            {
+                yield return new GroupInspection(group, store, new RaftRestore { Configuration = store.Configuration }, reason);
+                continue;
+            }
+            bool isInstalling = store.Replacement.IsInstalling;
+            if (isInstalling && machineApplied is null)
+            {
+                throw new RaftKvException(
+                    $"Group {group} was installing a snapshot when it stopped, so its last applied entry is unknown. Pass machineApplied to report "
+                    + "that entry.",
+                    WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+            }
+            RaftRestore restored = store.Restore(self, machineApplied?.Invoke(group) ?? store.Base);
+            if (isInstalling)
+                store.NewClusterWriter.PersistInstallOutcome(restored);
+            Configuration current = restored.ConfigurationAt(restored.Last);
+            yield return new GroupInspection(group, store, restored, SkipReason(current, self));
+        }
+    }
+
+    private static void Complete(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> groups)
+    {
+        WalBatch batch = new();
+        foreach (GroupInspection inspection in groups)
+        {
+            if (inspection.SkipReason is null)
+                inspection.Store.NewClusterWriter.StageSingleMemberConfiguration(self, inspection.Restored, batch);
+        }
+        log.Append(batch);
+        IdentityFile.CommitPending(root);
+    }
+
+    // A witness is not inspected further, because it has no state machine to query.
+    private static string? SkipReason(EntryStore store, NodeId self) =>
+        store.Configuration.IsWitness(self) ? SkipReason(store.Configuration, self) : null;
+
+    private static string? SkipReason(Configuration current, NodeId self)
+    {
+        if (current.IsWitness(self))
+            return "is a witness and stores no data";
+        return current.IsMember(self) ? null : "is not a member";
+    }
+}

@@ -1,0 +1,74 @@
+using System.Net;
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>Builds the initial configuration of a node with an empty directory.</summary>
+internal static class InitialConfigurationFactory
+{
+    /// <summary>Returns the initial members of one of a host's groups.</summary>
+    /// <param name="group">The group.</param>
+    /// <param name="members">The members specified for the group, or empty for all hosts.</param>
+    /// <param name="options">The host's options.</param>
+    /// <exception cref="RaftKvException">The group's ID or members are invalid for this host.</exception>
+    public static NodeId[] ResolveMembers(GroupId group, IReadOnlyCollection<NodeId> members, RaftNodeOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(members);
+        RequireValidGroupId(group);
+        NodeId[] initialMembers = members.Count > 0 ? [.. members.Distinct()] : options.AllMembers();
+        foreach (NodeId member in initialMembers)
+        {
+            if (member != options.NodeId && !options.Members.ContainsKey(member))
+                throw InvalidOptions($"Member {member} of group {group} is not a host of the cluster.");
+        }
+        return initialMembers.Contains(options.NodeId)
+            ? initialMembers
+            : throw InvalidOptions($"Host {options.NodeId} is not a member of group {group}.");
+    }
+
+    /// <summary>Rejects an invalid group ID.</summary>
+    /// <exception cref="RaftKvException">The ID is out of range.</exception>
+    public static void RequireValidGroupId(GroupId group)
+    {
+        if (group.Value is < 0 or >= WalGroupIdMapper.FirstReservedId)
+            throw InvalidOptions($"A group ID must be 0 or more and less than 2^62, but is {group}.");
+    }
+
+    /// <summary>
+    /// Returns the configuration of a group that starts from existing state. If it continues another system's log, the newest format is active
+    /// immediately, because all members were prepared by a build that supports such a migration.
+    /// </summary>
+    public static Configuration Create(FoundedGroup group, RaftNodeOptions options)
+    {
+        NodeId[] members = ResolveMembers(group.Group, group.Members, options);
+        Configuration allVoters = Create(members, options);
+        return group.Follows is null && group.Learners.Count == 0
+            ? allVoters
+            : new Configuration(
+                [.. members.Except(group.Learners)],
+                learners: [.. group.Learners],
+                addresses: allVoters.Addresses,
+                format: group.Follows is null ? options.Formats.Min : options.Formats.Max);
+    }
+
+    /// <summary>
+    /// Returns a configuration of the given members with their configured addresses, or an empty one for a node that waits to be added.
+    /// </summary>
+    public static Configuration Create(NodeId[] members, RaftNodeOptions options)
+    {
+        if (options.WaitsToJoin)
+            return Configuration.Empty;
+        List<MemberAddress> addresses = [];
+        foreach (NodeId member in members)
+        {
+            if (options.Members.TryGetValue(member, out EndPoint? address))
+                addresses.Add(new MemberAddress(member, MemberEndPoint.Format(address)));
+        }
+        return new Configuration(members, addresses: [.. addresses], format: options.Formats.Min);
+    }
+
+    private static RaftKvException InvalidOptions(string message) =>
+        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+}

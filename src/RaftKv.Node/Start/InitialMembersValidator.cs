@@ -1,0 +1,60 @@
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>
+/// Compares the configured members with those recorded in an existing directory. It rejects the list if at least half of its members are not
+/// recorded, because they could bootstrap a second cluster.
+/// </summary>
+/// <remarks>
+/// The check applies only while the group still has its initial members. After any addition or removal the list is ignored, because it may be the
+/// initial one or any later one.
+/// </remarks>
+internal static class InitialMembersValidator
+{
+    /// <summary>Rejects options that do not match the directory.</summary>
+    /// <param name="persisted">The recorded members, or null if there are none.</param>
+    /// <param name="configured">The group's configured members.</param>
+    /// <param name="options">The options.</param>
+    /// <param name="incarnation">This member's incarnation.</param>
+    /// <param name="reportUnknown">Receives the configured members that are not recorded, if they are too few to do harm.</param>
+    /// <exception cref="RaftKvException">The options do not match the directory. Nothing was changed.</exception>
+    public static void ThrowIfMismatched(
+        PersistedMembership? persisted, NodeId[] configured, RaftNodeOptions options, long incarnation, Action<string> reportUnknown)
+    {
+        if (persisted is not { AreInitialMembers: true } || options.AutomaticVoters > 0)
+            return;
+
+        // Skip the check after a disk replacement: the member may have installed an old snapshot that lists only the initial members.
+        if (!persisted.Current.Admits(options.NodeId, incarnation))
+            return;
+        NodeId[] members = persisted.Current.Members();
+        string directory = options.DataDirectory ?? options.Storage!.Path;
+        if (options.WaitsToJoin && members.Length == 1 && members[0] == options.NodeId)
+        {
+            throw WrongDirectory(
+                $"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
+                + "one. Start the member with an empty directory.");
+        }
+        NodeId[] unknown = [.. configured.Except(members).Order()];
+        if (unknown.Length == 0 || options.WaitsToJoin)
+            return;
+        if (2 * unknown.Length < configured.Length)
+        {
+            reportUnknown(string.Join(", ", unknown));
+            return;
+        }
+        bool hasAddress = persisted.Current.AddressOf(members[0]) is not null;
+        string addressAdvice = hasAddress ? "" : $"give member {members[0]} its address with ClusterMembers.MoveAsync, ";
+        throw WrongDirectory(
+            $"The directory {directory} holds a cluster bootstrapped with {Describe(members)}, but Members also lists {Describe(unknown)}, which "
+            + $"would bootstrap a second cluster. To keep the data, leave only {Describe(members)} in Members, {addressAdvice}and add the others "
+            + "with ClusterMembers.AddAsync or JoinThrough. Otherwise, start with empty directories on all members.");
+    }
+
+    private static string Describe(NodeId[] members) => MemberListFormatter.Format(members);
+
+    private static RaftKvException WrongDirectory(string message) =>
+        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
+}

@@ -1,0 +1,29 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Telemetry;
+
+/// <summary>Measures commit latency, from queuing a batch for the disk to passing it to the state machine. Owned by the loop.</summary>
+internal sealed class CommitLatencyTracker(NodeMetrics metrics)
+{
+    // Bounds the queue while there is no quorum. Later batches are not timed.
+    private const int BatchesMax = 256;
+
+    private readonly Queue<Batch> _batches = new();
+
+    /// <summary>Called when a batch is queued for the disk.</summary>
+    public void OnQueued(Ready ready)
+    {
+        if (ready.Persist is not { Entries.Length: > 0 } persist || !metrics.IsCommitLatencyEnabled || _batches.Count == BatchesMax)
+            return;
+        _batches.Enqueue(new Batch(persist.Entries.Span[^1].Index, metrics.GetStartTimestamp()));
+    }
+
+    /// <summary>Called when entries are passed to the state machine.</summary>
+    public void OnCommitted(LogIndex through)
+    {
+        while (_batches.TryPeek(out Batch batch) && batch.LastIndex <= through)
+            metrics.RecordCommit(_batches.Dequeue().StartTimestamp);
+    }
+
+    private readonly record struct Batch(LogIndex LastIndex, long StartTimestamp);
+}

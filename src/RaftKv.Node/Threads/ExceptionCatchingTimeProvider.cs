@@ -1,0 +1,30 @@
+namespace RaftKv;
+
+/// <summary>Wraps a clock so that exceptions from its timer callbacks go to a handler. Otherwise they would terminate the host process.</summary>
+internal sealed class ExceptionCatchingTimeProvider(TimeProvider clock, Action<Exception> onError) : TimeProvider
+{
+    public TimeProvider Clock => clock;
+
+    public override long TimestampFrequency => clock.TimestampFrequency;
+
+    public override TimeZoneInfo LocalTimeZone => clock.LocalTimeZone;
+
+    public override long GetTimestamp() => clock.GetTimestamp();
+
+    public override DateTimeOffset GetUtcNow() => clock.GetUtcNow();
+
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+        clock.CreateTimer(timerState => Fire(callback, timerState), state, dueTime, period);
+
+    private void Fire(TimerCallback callback, object? state)
+    {
+        try
+        {
+            callback(state);
+        }
+        catch (Exception unexpected)
+        {
+            UnhandledErrorReporter.Report(unexpected, onError);
+        }
+    }
+}

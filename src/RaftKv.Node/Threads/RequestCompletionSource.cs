@@ -1,0 +1,58 @@
+namespace RaftKv.Node.Threads;
+
+/// <summary>
+/// The awaitable completion of a request. A caller that blocks, or uses <see cref="InPlaceAwait"/>, continues immediately. Any other continuation
+/// runs on the .NET thread pool.
+/// </summary>
+/// <param name="release">
+/// Called after the result was taken, if the driver completed the request successfully. The driver then has no reference to the request, so the
+/// request can be reused. A failed or cancelled request may still be in one of the driver's lists.
+/// </param>
+internal sealed class RequestCompletionSource<T>(Action release) : ReusableTaskSource<T>
+{
+    private CancellationTokenRegistration _cancellation;
+    private bool _canBeCancelled;
+    private bool _isReusable;
+
+    public ValueTask<T> Task => new(this, Version);
+
+    public ValueTask VoidTask => new(this, Version);
+
+    /// <summary>Lets a token cancel the wait. The request itself continues.</summary>
+    public void RegisterCancellation(CancellationToken token)
+    {
+        _canBeCancelled = token.CanBeCanceled;
+        if (_canBeCancelled)
+            _cancellation = token.UnsafeRegister(static (completion, token) => ((RequestCompletionSource<T>)completion!).Cancel(token), this);
+    }
+
+    /// <summary>Called on a thread that is marked by <see cref="DedicatedThread"/>.</summary>
+    public void Succeed(T result)
+    {
+        // The request is reusable only if its cancellation callback has not started, because the callback refers to it. Only this call can then end
+        // the wait.
+        _isReusable = !_canBeCancelled || _cancellation.Unregister();
+        TrySucceed(result);
+    }
+
+    /// <inheritdoc cref="Succeed"/>
+    public void Fail(RaftKvException reason)
+    {
+        _cancellation.Unregister();
+        TryFail(reason);
+    }
+
+    protected override void OnResultConsumed()
+    {
+        if (!_isReusable || IsVersionExhausted)
+            return;
+        (_cancellation, _isReusable) = (default, false);
+        release();
+    }
+
+    private void Cancel(CancellationToken token)
+    {
+        using DedicatedThread.Scope scope = DedicatedThread.MarkCurrentThread();
+        TryFail(new TaskCanceledException(null, null, token));
+    }
+}

@@ -1,0 +1,40 @@
+using System.Buffers.Binary;
+using RaftKv.Node.Driver;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>
+/// The body of <see cref="FrameKind.Members"/>: the group and the index (8 bytes each), a committed flag (1 byte, 0 or 1), and the configuration as
+/// encoded by <see cref="ConfigurationCodec"/>.
+/// </summary>
+internal static class ConfigurationFrameCodec
+{
+    private const int FixedBytes = 17;
+    private const int CommittedFlagOffset = 16;
+
+    public static void Add(FrameBuffer frames, MemberNotice announcement)
+    {
+        byte[] configuration = ConfigurationCodec.Encode(announcement.Configuration);
+        byte[] body = new byte[FixedBytes + configuration.Length];
+        BinaryPrimitives.WriteInt64LittleEndian(body, announcement.Group.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), announcement.Index.Value);
+        body[CommittedFlagOffset] = announcement.IsCommitted ? (byte)1 : (byte)0;
+        configuration.CopyTo(body, FixedBytes);
+        frames.Add(FrameKind.Members, body);
+    }
+
+    /// <summary>Returns null if the body is malformed.</summary>
+    public static MemberNotice? Decode(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.Length < FixedBytes)
+            return null;
+        long group = BinaryPrimitives.ReadInt64LittleEndian(bytes);
+        long index = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
+        if (group < 0 || index < 0 || bytes[CommittedFlagOffset] > 1
+            || !ConfigurationCodec.TryDecode(bytes[FixedBytes..], out Configuration configuration))
+            return null;
+        return new MemberNotice(new GroupId(group), new LogIndex(index), bytes[CommittedFlagOffset] == 1, configuration);
+    }
+}

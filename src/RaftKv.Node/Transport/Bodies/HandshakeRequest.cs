@@ -1,0 +1,116 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Text;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>
+/// The hello, which is the first frame on a connection: the sender, the intended receiver, the cluster and the supported versions. It carries the
+/// cluster's full name, because the tag in a frame's header is only a checksum of the name.
+/// </summary>
+/// <remarks>
+/// <code>
+/// offset  bytes  what
+///      0      8  from
+///      8      8  to
+///     16      1  oldest supported version
+///     17      1  newest supported version
+///     18      1  features offered
+///     19      1  purpose (ConnectionPurpose)
+///     20      1  length of the cluster's name
+///     21      n  the cluster's name in ASCII
+///   21+n      1  length of the address
+///   22+n      m  the sender's address in ASCII
+/// 22+n+m      8  the log formats that the sender's build supports (LogFormatRangeCodec)
+/// 30+n+m      k  the sender's process and the clusters of its directory (MemberIdentityInfo)
+/// </code>
+/// Earlier builds end after the name, the address or the formats. Trailing bytes are ignored, so that later builds can append fields.
+/// </remarks>
+internal sealed class HandshakeRequest
+{
+    public const int BytesMax = 1024;
+
+    private const int FixedBytes = 21;
+
+    public required string ClusterId { get; init; }
+
+    public required NodeId From { get; init; }
+
+    /// <summary>The intended receiver. Only a probe, an operator or a membership request may leave it unspecified.</summary>
+    public required NodeId To { get; init; }
+
+    public required ConnectionPurpose Purpose { get; init; }
+
+    public byte VersionMin { get; init; } = WireFormat.VersionMin;
+
+    public byte VersionMax { get; init; } = WireFormat.VersionMax;
+
+    public byte Features { get; init; }
+
+    /// <summary>The sender's address, so that a node that does not know the sender can connect back. Empty if the sender does not know it.</summary>
+    public string Address { get; init; } = "";
+
+    /// <summary>The log formats that the sender's build supports.</summary>
+    public LogFormatRange Formats { get; init; } = LogFormatRange.First;
+
+    /// <summary>The sender's statement about its process and its directory, or null if its build sends none.</summary>
+    public MemberIdentityInfo? IdentityInfo { get; init; }
+
+    public byte[] Encode()
+    {
+        int identityOffset = FixedBytes + ClusterId.Length + 1 + Address.Length + LogFormatRangeCodec.EncodedBytes;
+        byte[] body = new byte[identityOffset + MemberIdentityInfo.EncodedSize(IdentityInfo)];
+        BinaryPrimitives.WriteInt64LittleEndian(body, From.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), To.Value);
+        body[16] = VersionMin;
+        body[17] = VersionMax;
+        body[18] = Features;
+        body[19] = (byte)Purpose;
+        body[20] = (byte)ClusterId.Length;
+        Encoding.ASCII.GetBytes(ClusterId, body.AsSpan(FixedBytes));
+        Span<byte> rest = body.AsSpan(FixedBytes + ClusterId.Length);
+        rest[0] = (byte)Address.Length;
+        Encoding.ASCII.GetBytes(Address, rest[1..]);
+        LogFormatRangeCodec.Write(rest[(1 + Address.Length)..], Formats);
+        MemberIdentityInfo.Write(body.AsSpan(identityOffset), IdentityInfo);
+        return body;
+    }
+
+    /// <summary>Returns null if the body is malformed.</summary>
+    public static HandshakeRequest? Decode(in ReadOnlySequence<byte> body)
+    {
+        if (body.Length is < FixedBytes or > BytesMax)
+            return null;
+        byte[] bytes = body.ToArray();
+        long from = BinaryPrimitives.ReadInt64LittleEndian(bytes);
+        long to = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8));
+        int nameBytes = bytes[20];
+        bool isForAnyMember = to == 0
+            && (ConnectionPurpose)bytes[19] is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator;
+        if (nameBytes > bytes.Length - FixedBytes || from < 1 || (to < 1 && !isForAnyMember) || bytes[16] > bytes[17])
+            return null;
+        ReadOnlySpan<byte> rest = bytes.AsSpan(FixedBytes + nameBytes);
+        int addressBytes = rest.IsEmpty ? 0 : rest[0];
+        if (addressBytes > 0 && addressBytes >= rest.Length)
+            return null;
+        ReadOnlySpan<byte> tail = rest.IsEmpty ? rest : rest[(1 + addressBytes)..];
+        if (LogFormatRangeCodec.Read(tail) is not { } formats)
+            return null;
+        if (!MemberIdentityInfo.TryRead(tail.IsEmpty ? tail : tail[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? identityInfo))
+            return null;
+        return new HandshakeRequest
+        {
+            ClusterId = Encoding.ASCII.GetString(bytes.AsSpan(FixedBytes, nameBytes)),
+            From = new NodeId(from),
+            To = new NodeId(to),
+            VersionMin = bytes[16],
+            VersionMax = bytes[17],
+            Features = bytes[18],
+            Purpose = (ConnectionPurpose)bytes[19],
+            Address = addressBytes == 0 ? "" : Encoding.ASCII.GetString(rest.Slice(1, addressBytes)),
+            Formats = formats,
+            IdentityInfo = identityInfo,
+        };
+    }
+}

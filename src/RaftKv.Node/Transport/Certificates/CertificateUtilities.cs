@@ -1,0 +1,146 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace RaftKv;
+
+/// <summary>Certificate handling that is shared by TLS between members and TLS for clients.</summary>
+internal static class CertificateUtilities
+{
+    private static readonly Dictionary<string, string> _unsupportedKeyAlgorithms = new() { ["1.3.101.112"] = "Ed25519", ["1.3.101.113"] = "Ed448" };
+
+    /// <summary>Returns a hash that changes whenever the content of one of the files changes.</summary>
+    /// <remarks>
+    /// Timestamps and sizes are not used, because Kubernetes renews a secret behind symbolic links whose own timestamps and sizes do not change.
+    /// </remarks>
+    public static string HashFiles(params IEnumerable<string?> paths) =>
+        string.Concat(paths.OfType<string>().Select(path => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))));
+
+    /// <summary>Describes a certificate and the trusted authorities, for the event of a reload.</summary>
+    public static string Summarize(X509Certificate2 certificate, X509Certificate2Collection? roots) =>
+        $"{certificate.Subject} is valid until {certificate.NotAfter.ToUniversalTime():u}"
+        + (roots is null ? "" : $"; trusted: {string.Join("; ", roots.Select(static root => $"{root.Subject} ({root.Thumbprint})"))}");
+
+    /// <summary>Reads a certificate, its key, and the intermediates that follow it in its file.</summary>
+    /// <exception cref="CryptographicException">The files are not a certificate and its key.</exception>
+    public static (X509Certificate2 Own, X509Certificate2Collection Intermediates) ReadWithKey(string certificatePath, string keyPath)
+    {
+        X509Certificate2Collection chain = [];
+        chain.ImportFromPemFile(certificatePath);
+        if (chain.Count > 0 && _unsupportedKeyAlgorithms.TryGetValue(chain[0].PublicKey.Oid.Value ?? "", out string? kind))
+        {
+            throw new CryptographicException(
+                $"{certificatePath} has an {kind} key, which .NET does not support for TLS; reissue the certificate with an ECDSA or RSA key");
+        }
+        try
+        {
+            return (TlsKeyImporter.EnsureUsable(X509Certificate2.CreateFromPemFile(certificatePath, keyPath)), [.. chain.Skip(1)]);
+        }
+        catch (Exception e) when (e is CryptographicException or ArgumentException)
+        {
+            throw new CryptographicException($"{certificatePath} and {keyPath} are not a certificate and its key: {e.Message}", e);
+        }
+    }
+
+    /// <summary>
+    /// Creates the TLS options for a client of the etcd API. The client also sends its intermediates, so the server needs only the root.
+    /// </summary>
+    /// <param name="trustedPath">The certificates that the server's must chain to, or null for the system's roots.</param>
+    /// <param name="certificatePath">The client's certificate, or null for none.</param>
+    /// <param name="keyPath">The certificate's key, or null if it is in the same file.</param>
+    /// <inheritdoc cref="ReadWithKey"/>
+    public static SslClientAuthenticationOptions CreateClientTlsOptions(string? trustedPath, string? certificatePath, string? keyPath)
+    {
+        SslClientAuthenticationOptions tls = new();
+        if (certificatePath is not null)
+        {
+            (X509Certificate2 certificate, X509Certificate2Collection intermediates) = ReadWithKey(certificatePath, keyPath ?? certificatePath);
+            tls.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
+        }
+        if (trustedPath is null)
+            return tls;
+        tls.CertificateChainPolicy = CreateTrustPolicy(ReadRoots(trustedPath));
+        // A server that omits its intermediates may provide a URL for them in its certificate.
+        tls.CertificateChainPolicy.DisableCertificateDownloads = false;
+        tls.RemoteCertificateValidationCallback = static (_, presented, chain, errors) =>
+        {
+            string? reason = FindTrustError(presented, chain, errors)
+                ?? (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? "its certificate is for other host names" : null);
+            return reason is null ? true : throw new AuthenticationException($"The server is not trusted: {reason}.");
+        };
+        return tls;
+    }
+
+    /// <exception cref="CryptographicException">The file contains no certificate.</exception>
+    public static X509Certificate2Collection ReadRoots(string path)
+    {
+        X509Certificate2Collection roots = [];
+        roots.ImportFromPemFile(path);
+        return roots.Count > 0 ? roots : throw new CryptographicException($"{path} holds no certificate");
+    }
+
+    /// <summary>
+    /// Creates a policy that trusts only these certificates and downloads nothing. An intermediate among them is trusted only if the chain is checked
+    /// by <see cref="FindTrustError"/>.
+    /// </summary>
+    public static X509ChainPolicy CreateTrustPolicy(X509Certificate2Collection roots)
+    {
+        X509ChainPolicy policy = new()
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            DisableCertificateDownloads = true,
+        };
+        policy.CustomTrustStore.AddRange(roots);
+        return policy;
+    }
+
+    /// <summary>Returns why the peer's certificate is not trusted, or null if it is. Host names are not checked.</summary>
+    public static string? FindTrustError(X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
+    {
+        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 presented)
+            return "it presented no certificate";
+        if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
+            return null;
+        X509ChainStatusFlags flags = chain is null ? X509ChainStatusFlags.PartialChain : ChainErrors(chain);
+        return flags == X509ChainStatusFlags.NoError ? null : Describe(presented, flags);
+    }
+
+    // .NET trusts a chain only if it ends in a root, but users also configure an intermediate CA as trusted. Errors above the trusted certificate are
+    // ignored.
+    private static X509ChainStatusFlags ChainErrors(X509Chain chain)
+    {
+        const X509ChainStatusFlags MissingRootFlags = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
+        X509ChainStatusFlags flags = X509ChainStatusFlags.NoError;
+        for (int index = 0; index < chain.ChainElements.Count; index++)
+        {
+            X509ChainElement element = chain.ChainElements[index];
+            flags |= CombineFlags(element.ChainElementStatus);
+            if (!chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(element.Certificate.RawDataMemory.Span)))
+                continue;
+            // Also include the errors that are reported only for the chain as a whole.
+            X509ChainStatusFlags errorsAboveAnchor = CombineFlags(chain.ChainElements.Skip(index + 1).SelectMany(later => later.ChainElementStatus));
+            return (flags | (CombineFlags(chain.ChainStatus) & ~errorsAboveAnchor)) & ~MissingRootFlags;
+        }
+        return flags | X509ChainStatusFlags.PartialChain;
+    }
+
+    private static X509ChainStatusFlags CombineFlags(IEnumerable<X509ChainStatus> statuses) =>
+        statuses.Aggregate(X509ChainStatusFlags.NoError, static (all, status) => all | status.Status);
+
+    // An invalid signature means that another root with the same name has issued the certificate.
+    private static string Describe(X509Certificate2 presented, X509ChainStatusFlags flags)
+    {
+        const X509ChainStatusFlags Untrusted = X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain
+            | X509ChainStatusFlags.NotSignatureValid;
+        if ((flags & Untrusted) != 0)
+            return "its certificate does not lead to a trusted root";
+        if (flags.HasFlag(X509ChainStatusFlags.NotTimeValid))
+        {
+            return "its certificate, or one in its chain, is not valid now; "
+                + $"its own is valid from {presented.NotBefore.ToUniversalTime():u} to {presented.NotAfter.ToUniversalTime():u}";
+        }
+        return $"its certificate is invalid: {flags}";
+    }
+}

@@ -1,0 +1,82 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.Versioning;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace RaftKv;
+
+/// <summary>
+/// Makes private keys usable for TLS. Windows performs the handshake in another process, which cannot see a key that exists only in memory. Such a
+/// key is imported into a key file, which is deleted when the certificate is collected or the process exits normally.
+/// </summary>
+internal static class TlsKeyImporter
+{
+    // A source is asked for its certificate at every connection. Its key is imported only once.
+    private static readonly ConditionalWeakTable<X509Certificate2, X509Certificate2> _copies = [];
+
+    // Finalizers do not run at exit, so the key files of certificates that are still alive are deleted from here.
+    private static readonly Lazy<ConditionalWeakTable<X509Certificate2, object?>> _imported = new(CreateExitCleanupTable);
+
+    /// <summary>The certificate itself if TLS can use its key, otherwise a copy. The caller must not dispose of the copy.</summary>
+    /// <exception cref="CryptographicException">The key cannot be exported, or no key store accepts it.</exception>
+    public static X509Certificate2 EnsureUsable(X509Certificate2 certificate)
+    {
+        if (!OperatingSystem.IsWindows() || !HasEphemeralKey(certificate))
+            return certificate;
+        return _copies.GetValue(certificate, static original => Import(original, Load));
+    }
+
+    /// <summary>Imports into the user's key store, or the machine's if no user profile is loaded, as on App Service and in some IIS pools.</summary>
+    internal static X509Certificate2 Import(X509Certificate2 certificate, Func<byte[], X509KeyStorageFlags, X509Certificate2> load)
+    {
+        byte[] exported = certificate.Export(X509ContentType.Pkcs12);
+        try
+        {
+            return load(exported, X509KeyStorageFlags.UserKeySet);
+        }
+        catch (CryptographicException userError)
+        {
+            try
+            {
+                return load(exported, X509KeyStorageFlags.MachineKeySet);
+            }
+            catch (CryptographicException machineError)
+            {
+                throw new CryptographicException(
+                    $"Windows accepts the key of {certificate.Subject} neither in the user's key store ({userError.Message}) nor in the machine's "
+                    + $"({machineError.Message}). Load the user profile: WEBSITE_LOAD_USER_PROFILE=1 on App Service, "
+                    + "or \"Load User Profile\" in IIS.",
+                    machineError);
+            }
+        }
+        finally
+        {
+            CryptographicOperations.ZeroMemory(exported);
+        }
+    }
+
+    private static X509Certificate2 Load(byte[] exported, X509KeyStorageFlags store)
+    {
+        X509Certificate2 copy = X509CertificateLoader.LoadPkcs12(exported, null, store);
+        _imported.Value.Add(copy, null);
+        return copy;
+    }
+
+    [SupportedOSPlatform("windows")]
+    private static bool HasEphemeralKey(X509Certificate2 certificate)
+    {
+        using AsymmetricAlgorithm? key = (AsymmetricAlgorithm?)certificate.GetRSAPrivateKey() ?? certificate.GetECDsaPrivateKey();
+        return key is RSACng { Key.IsEphemeral: true } or ECDsaCng { Key.IsEphemeral: true };
+    }
+
+    private static ConditionalWeakTable<X509Certificate2, object?> CreateExitCleanupTable()
+    {
+        ConditionalWeakTable<X509Certificate2, object?> certificates = [];
+        AppDomain.CurrentDomain.ProcessExit += (_, _) =>
+        {
+            foreach ((X509Certificate2 certificate, _) in certificates)
+                certificate.Dispose();
+        };
+        return certificates;
+    }
+}

@@ -1,0 +1,49 @@
+using System.Net;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>Calls the application's <see cref="IConnectionProvider"/>, and stops waiting on cancellation even if the provider ignores it.</summary>
+internal static class ConnectionProviderAdapter
+{
+    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
+    /// <exception cref="IOException">The provider failed.</exception>
+    public static PeerConnection Dial(IConnectionProvider provider, EndPoint address, Action onAccepted, CancellationToken token) =>
+        WaitForConnection(() => provider.DialAsync(address, onAccepted, token), address, token);
+
+    /// <inheritdoc cref="Dial"/>
+    public static PeerConnection Accept(IConnectionProvider provider, CancellationToken token) =>
+        WaitForConnection(() => provider.AcceptAsync(token), null, token);
+
+    private static PeerConnection WaitForConnection(Func<ValueTask<MemberConnection>> open, EndPoint? dialed, CancellationToken token)
+    {
+        Task<PeerConnection> opening = Task.Run(
+            async () =>
+            {
+                MemberConnection provided = await open().ConfigureAwait(false)
+                    ?? throw new IOException("The connection provider returned null instead of a stream.");
+                return new PeerConnection(new ProviderStreamAdapter(provided.Stream), provided.RemoteAddress ?? dialed, provided.OwnAddress);
+            },
+            CancellationToken.None);
+        try
+        {
+            opening.Wait(token);
+            return opening.Result;
+        }
+        catch (AggregateException e)
+        {
+            token.ThrowIfCancellationRequested();
+            throw new IOException(e.InnerException!.Message, e.InnerException);
+        }
+        catch (OperationCanceledException)
+        {
+            opening.ContinueWith(Discard, CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+            throw;
+        }
+    }
+
+    private static void Discard(Task<PeerConnection> abandoned)
+    {
+        if (abandoned.Exception is null && !abandoned.IsCanceled)
+            abandoned.Result.Dispose();
+    }
+}

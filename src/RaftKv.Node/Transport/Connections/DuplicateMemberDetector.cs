@@ -1,0 +1,74 @@
+using System.Net;
+using System.Net.Sockets;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>
+/// Detects two processes with the same member ID, as after settings were copied. The process that responds at the member's recorded address is the
+/// member. The other is rejected, so that the two do not keep displacing each other's connections.
+/// </summary>
+/// <remarks>
+/// Each process has a random number (<see cref="MemberIdentityInfo.ProcessInstanceId"/>). A restarted member has a new one too, so the recorded
+/// address is probed, and the dialer is accepted unless another process responds there. Earlier builds send no such number and are accepted. With
+/// <c>Peers</c>, a process must be at the known address, because a copy from another deployment may dial while the member restarts.
+/// </remarks>
+/// <param name="options">The transport's options.</param>
+/// <param name="connector">Opens the probing connection.</param>
+/// <param name="findPeer">Returns a peer's recorded address, and the process number on the open connection to it (0 if there is none).</param>
+internal sealed class DuplicateMemberDetector(
+    TcpTransportOptions options, PeerConnector connector, Func<NodeId, (EndPoint Address, long Run)?> findPeer)
+{
+    /// <summary>Returns why a dialer is not the member that it claims to be, or null if it may be.</summary>
+    public HandshakeRefusal? Check(HandshakeRequest hello, string remote, CancellationToken stopping)
+    {
+        bool needsCheck = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
+        if (!needsCheck || hello.IdentityInfo is not { } claimed || findPeer(hello.From) is not ({ } address, var knownInstanceId)
+            || knownInstanceId == claimed.ProcessInstanceId)
+            return null;
+        bool hasOtherAddress = options.DiscoveryHandler is not null && hello.Address != MemberEndPoint.Format(address);
+        if (knownInstanceId == 0 && !hasOtherAddress)
+            return null;
+        HandshakeRefusal? refusalIfUnconfirmed = hasOtherAddress
+            ? new($"member {hello.From} is known at {address}, and this process does not respond there; it is accepted at another address once "
+                + "its own discovery (Peers) leads to this cluster", RefusalCode.NotAPeer)
+            : null;
+
+        // Use half the timeout, because the dialer is waiting for its own handshake meanwhile.
+        using CancellationTokenSource timeout = new(options.HandshakeTimeout / 2, options.Clock);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        try
+        {
+            (PeerConnection? connection, _) = connector.Connect(
+                hello.From, address, ConnectionPurpose.Presence, linked.Token, claimedAddress: remote);
+            using PeerConnection? owned = connection;
+            if (connection?.PeerIdentity is not { } existing)
+                return refusalIfUnconfirmed;
+            if (!IdentityConflictDetector.AreDuplicates((hello.From, existing.ProcessInstanceId), (hello.From, claimed.ProcessInstanceId)))
+                return null;
+            FrameBuffer frames = new(connection.Format);
+            MemberIdentityInfo.AddFrame(frames, claimed);
+            connection.Send(frames.Written.Span);
+
+            // Do not change the beginning of this text: release 4ad1ca47 matches on it.
+            return new($"two processes say that they are member {hello.From}, one at {address} and one that connects from "
+                + $"{ConnectionLogger.HostOf(remote)}; {IdentityConflictDetector.DuplicateMemberAdvice}", RefusalCode.DuplicateMember);
+        }
+        catch (Exception e) when (e is IOException or SocketException or OperationCanceledException && !stopping.IsCancellationRequested)
+        {
+            return refusalIfUnconfirmed;
+        }
+    }
+
+    /// <summary>
+    /// After another member's presence check, waits for its report of a duplicate. None is sent if this process has merely restarted.
+    /// </summary>
+    public void AwaitDuplicateReport(PeerConnection connection, HandshakeRequest hello)
+    {
+        using ConnectionDeadline timeout = new ConnectionDeadline(
+            options.Clock, connection, options.HandshakeTimeout, "the duplicate check timed out").Start();
+        FrameStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BytesMax, out FrameKind kind, out _);
+        if ((status, kind) == (FrameStatus.Done, FrameKind.IdentityUpdate))
+            options.IdentityTracker?.ReportDuplicate($"the other one connects to member {hello.From} from {ConnectionLogger.HostOf(hello.Address)}");
+    }
+}

@@ -1,0 +1,188 @@
+using System.Net;
+using System.Net.Sockets;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>Connects to another member and performs the dialer's side of the handshake.</summary>
+/// <param name="options">The transport's options.</param>
+/// <param name="ownAddress">Returns this member's address, or an empty string while it is unknown.</param>
+internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ownAddress)
+{
+    private const string TimeoutReason = "it did not respond in time";
+
+    private readonly WireFormat _handshakeFormat = WireFormat.ForHandshake(options.ClusterId);
+    private readonly SocketDialer _dialer = new();
+    private readonly TlsHandshake _tls = new(options);
+    private readonly SharedSecretHandshake _secretHandshake = new(options);
+
+    /// <summary>Returns the connection, or the reason why there is none.</summary>
+    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
+    /// <param name="peer">The expected member, or no node to accept any.</param>
+    /// <param name="address">The address to dial.</param>
+    /// <param name="purpose">The purpose of the connection.</param>
+    /// <param name="token">Cancels the attempt.</param>
+    /// <param name="claimedAddress">An address to send in the hello instead of this member's, for the duplicate check.</param>
+    public (PeerConnection? Connection, string Reason) Connect(
+        NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? claimedAddress = null)
+    {
+        (PeerConnection? connection, HandshakeRefusal? refusal) = TryConnect(peer, address, purpose, token, claimedAddress);
+        return (connection, refusal?.Text ?? "");
+    }
+
+    /// <summary>As <see cref="Connect"/>, for a caller that acts on the kind of failure.</summary>
+    public (PeerConnection? Connection, HandshakeRefusal? Refusal) TryConnect(
+        NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? claimedAddress = null)
+    {
+        HandshakeSettings settings = new(peer, purpose, claimedAddress);
+
+        // Retry once with TLS and once with the previous secret, if the refusal calls for it. No response can turn TLS off.
+        while (true)
+        {
+            _secretHandshake.PrecomputeKey(settings.UsesPreviousSecret);
+            (PeerConnection? connection, HandshakeRefusal? refusal) = ConnectOnce(address, settings, token);
+            SetAwaitingResponse(settings, refusal?.Code is RefusalCode.NoResponse or RefusalCode.ProofWithheld);
+            if (refusal?.Code == RefusalCode.TlsRequired && _tls.HasCredentials && !settings.UsesTls)
+                settings = settings with { UsesTls = true };
+            else if (refusal?.Code == RefusalCode.WrongSecret && _secretHandshake.HasPreviousSecret && !settings.UsesPreviousSecret)
+                settings = settings with { UsesPreviousSecret = true };
+            else
+                return (connection, refusal);
+        }
+    }
+
+    /// <summary>Whether a live process is at an address: it responds to a hello in time, even if with a refusal.</summary>
+    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
+    public bool IsResponding(NodeId peer, EndPoint address, CancellationToken token)
+    {
+        using CancellationTokenSource timeout = new(options.SilenceTimeout, options.Clock);
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
+        try
+        {
+            (PeerConnection? connection, HandshakeRefusal? refusal) = TryConnect(peer, address, ConnectionPurpose.Presence, linked.Token);
+            connection?.Dispose();
+            return connection is not null || refusal!.IsRemote;
+        }
+        catch (OperationCanceledException) when (!token.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+
+    private (PeerConnection? Connection, HandshakeRefusal? Refusal) ConnectOnce(EndPoint address, HandshakeSettings settings, CancellationToken token)
+    {
+        PeerConnection? connection = null;
+        bool isAccepted = false;
+        CancellationToken timeout = default;
+        try
+        {
+            // The timeout is for the peer. With a small CPU limit, this process's own initialization could use it up.
+            if (settings.UsesTls || _tls.IsTlsRequiredFor(address))
+                SelfSignedTlsHandshake.WarmUp();
+            using CancellationTokenSource timer = new(options.HandshakeTimeout, options.Clock);
+            timeout = timer.Token;
+            using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(timeout, token);
+            (connection, EndPoint dialed) = Dial(address, OnAccepted, linked.Token);
+            OnAccepted();
+            using CancellationTokenRegistration cancelRegistration = linked.Token.UnsafeRegister(
+                static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
+            HandshakeRefusal? refused = NegotiateTls(connection, dialed, settings)
+                ?? _secretHandshake.Connect(connection, settings.Purpose, settings.UsesPreviousSecret)
+                ?? ExchangeHello(connection, settings.Peer, settings.Purpose, settings.ClaimedAddress);
+            if (refused is not null)
+            {
+                if (connection.HasSentRefusal)
+                    connection.Linger();
+                connection.Dispose();
+                return (null, refused);
+            }
+            // Request connections get twice the timeout, so that one lost keepalive probe does not break them.
+            if (settings.Purpose != ConnectionPurpose.Messages)
+                connection.EnableTcpKeepalive(2 * options.SilenceTimeout);
+            if (connection.UsedLegacySecretProof)
+                options.LegacyAuthentication.OnLegacyMemberSeen();
+            else if (settings.Purpose == ConnectionPurpose.Messages)
+                options.LegacyAuthentication.OnUpgradedMemberSeen();
+            return (connection, null);
+        }
+        catch (Exception e)
+        {
+            // Any exception, even an unsupported address family, fails only this attempt and not the caller's retry loop.
+            connection?.Dispose();
+            token.ThrowIfCancellationRequested();
+            string reason = connection?.CloseReason ?? (e is OperationCanceledException ? TimeoutReason : e.GetBaseException().Message);
+            bool hasTimedOut = isAccepted && timeout.IsCancellationRequested;
+            return (null, new HandshakeRefusal(reason, hasTimedOut ? RefusalCode.NoResponse : RefusalCode.Other)
+            {
+                IsPortClosed = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused },
+            });
+        }
+
+        void OnAccepted() => SetAwaitingResponse(settings, isAccepted = true);
+    }
+
+    private void SetAwaitingResponse(HandshakeSettings settings, bool isAwaiting)
+    {
+        if (settings.Purpose == ConnectionPurpose.Messages)
+            options.IdentityTracker?.SetAwaitingResponse(settings.Peer, isAwaiting);
+    }
+
+    private (PeerConnection Connection, EndPoint Dialed) Dial(EndPoint address, Action onAccepted, CancellationToken token)
+    {
+        if (options.ConnectionProvider is { } provider)
+            return (ConnectionProviderAdapter.Dial(provider, address, onAccepted, token), address);
+        EndPoint[] addresses = [address, .. options.AlternativeAddresses?.Invoke(address) ?? []];
+        (Socket socket, EndPoint dialed) = _dialer.Dial([.. addresses.Distinct()], token);
+        return (PeerConnection.FromSocket(socket, options.Port), dialed);
+    }
+
+    private HandshakeRefusal? NegotiateTls(PeerConnection connection, EndPoint dialed, HandshakeSettings settings)
+    {
+        if (!(settings.UsesTls || _tls.IsTlsRequiredFor(dialed)) || _tls.Connect(connection, settings.Peer, dialed) is not { } refused)
+            return null;
+        if (connection.HasTls)
+            HandshakeRefusal.Send(connection, _handshakeFormat, refused.Text);
+        return refused;
+    }
+
+    // Returns null if the peer accepted the hello.
+    private HandshakeRefusal? ExchangeHello(PeerConnection connection, NodeId peer, ConnectionPurpose purpose, string? claimedAddress)
+    {
+        FrameBuffer hello = new(_handshakeFormat);
+        hello.Add(FrameKind.Hello, new HandshakeRequest
+        {
+            ClusterId = options.ClusterId,
+            From = options.Self,
+            To = peer,
+            Purpose = purpose,
+            Features = (byte)(options.Features | (options.LeaseReads ? WireFormat.LeaseReadsFlag : 0)),
+            Address = claimedAddress ?? ownAddress(),
+            Formats = options.Formats,
+            IdentityInfo = options.IdentityTracker?.IdentityInfoFor(peer),
+        }.Encode());
+        connection.Send(hello.Written.Span);
+        FrameStatus status = FrameReader.Read(connection, _handshakeFormat, HandshakeRequest.BytesMax, out FrameKind kind, out byte[] body);
+        switch (status, kind)
+        {
+            case (FrameStatus.Done, FrameKind.Refusal):
+                HandshakeRefusal refusal = HandshakeRefusal.Receive(connection, _handshakeFormat, body, options.Self, peer);
+                if (refusal.Code == RefusalCode.DuplicateMember)
+                    options.IdentityTracker?.ReportDuplicate($"member {peer} at {connection.Remote} is connected to the other one");
+                options.IdentityTracker?.RecordHandshakeResponse(peer, identityInfo: null, hasCluster: refusal.Code == RefusalCode.HasCluster);
+                return refusal;
+            case (FrameStatus.Done, FrameKind.Welcome) when HandshakeResponse.Decode(body) is { } welcome:
+                connection.Format = _handshakeFormat with { Version = welcome.Version, Features = welcome.Features };
+                connection.PeerFormats = welcome.Formats;
+                connection.PeerIdentity = welcome.IdentityInfo;
+                options.IdentityTracker?.RecordHandshakeResponse(peer, welcome.IdentityInfo, hasCluster: false);
+                return peer == NodeId.None ? null : HandshakeRefusal.Of(options.IdentityTracker?.FindClusterMismatch(peer, welcome.IdentityInfo));
+            case (FrameStatus.Done, _):
+                return new HandshakeRefusal("it sent an unexpected response to the handshake");
+            default:
+                return HandshakeRefusal.Of(status);
+        }
+    }
+
+    private readonly record struct HandshakeSettings(
+        NodeId Peer, ConnectionPurpose Purpose, string? ClaimedAddress, bool UsesTls = false, bool UsesPreviousSecret = false);
+}

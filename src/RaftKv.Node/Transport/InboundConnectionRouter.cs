@@ -1,0 +1,53 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>Routes each incoming connection to the part of the transport that serves its purpose.</summary>
+/// <param name="options">The transport's options.</param>
+/// <param name="receiver">Receives the messages.</param>
+/// <param name="snapshots">Serves snapshots.</param>
+/// <param name="probes">Responds to probes.</param>
+/// <param name="findSender">Finds the sender to a node; null if the node is not a peer.</param>
+internal sealed class InboundConnectionRouter(
+    TcpTransportOptions options, ITransportReceiver receiver, SnapshotServer snapshots, DiscoveryProbeProtocol probes,
+    Func<NodeId, PeerSender?> findSender)
+    : IInboundConnectionHandler
+{
+    private readonly MembershipServer _membership = new(options);
+    private readonly OperatorServer _operators = new(options);
+
+    public string Serve(PeerConnection connection, ConnectionPurpose purpose, NodeId from, string remote, CancellationToken stopping)
+    {
+        switch (purpose)
+        {
+            case ConnectionPurpose.Membership:
+                return _membership.Serve(connection, from, findSender(from) is not null, stopping);
+            case ConnectionPurpose.Discovery:
+                return probes.Serve(connection);
+            case ConnectionPurpose.Operator:
+                return _operators.Serve(connection, remote, stopping);
+            case ConnectionPurpose.Snapshot:
+                return snapshots.Serve(connection, from, stopping);
+            default:
+                options.ConnectionLog.PeerAccepted(from, remote);
+                return ReceiveMessages(connection, from, stopping);
+        }
+    }
+
+    private string ReceiveMessages(PeerConnection connection, NodeId from, CancellationToken stopping)
+    {
+        PeerSender? sender = findSender(from);
+        sender?.Inbound.OnOpened(connection.PeerHasLeaseReads);
+        sender?.RetryNow();
+        try
+        {
+            FrameStatus status = new PeerReceiver(options, from, connection, receiver).Run(stopping);
+            return status == FrameStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.Describe(status);
+        }
+        finally
+        {
+            sender?.Inbound.OnClosed();
+            findSender(from)?.RetryNow();
+        }
+    }
+}

@@ -1,0 +1,32 @@
+namespace RaftKv.Node.Transport;
+
+/// <summary>Decides whether a peer that claims to be of an earlier release gets a proof with the unstretched secret. Thread-safe.</summary>
+/// <remarks>
+/// The claim is not authenticated, so always accepting it would make stretching useless. A real member of an earlier release also dials this one and
+/// proves the secret first, which shows that it exists.
+/// </remarks>
+internal sealed class LegacyAuthenticationPolicy(TimeProvider time)
+{
+    // How long to wait for a member of an earlier release to dial this one. If it knows of this member, it dials within this time.
+    private static readonly TimeSpan LegacyDialTimeout = TimeSpan.FromSeconds(10);
+
+    private long _firstRequestedAt;
+    private volatile bool _hasLegacyMember;
+    private volatile bool _hasUpgradedMember;
+
+    /// <summary>A process of an earlier release has proved the secret.</summary>
+    public void OnLegacyMemberSeen() => _hasLegacyMember = true;
+
+    /// <summary>A member that stretches the secret has accepted this one as its peer.</summary>
+    public void OnUpgradedMemberSeen() => _hasUpgradedMember = true;
+
+    /// <summary>Whether a proof with the unstretched secret may be sent on an outgoing connection.</summary>
+    /// <remarks>Always allowed for operators and membership requests, which dial an address that a person has chosen and are never dialed.</remarks>
+    public bool IsAllowed(ConnectionPurpose purpose)
+    {
+        if (_hasLegacyMember || purpose is ConnectionPurpose.Operator or ConnectionPurpose.Membership)
+            return true;
+        Interlocked.CompareExchange(ref _firstRequestedAt, Math.Max(1, time.GetTimestamp()), 0);
+        return !_hasUpgradedMember && time.GetElapsedTime(Volatile.Read(ref _firstRequestedAt)) >= LegacyDialTimeout;
+    }
+}

@@ -1,0 +1,63 @@
+namespace RaftKv.Node.Transport;
+
+/// <summary>Decides whether a connection to a peer, and its thread, is needed: either permanently, or from a message until an idle timeout.</summary>
+/// <param name="idleTimeout">The idle timeout.</param>
+/// <param name="time">The clock.</param>
+/// <param name="startThread">Starts the thread, which calls <see cref="OnThreadExited"/> once <see cref="HasIdleTimedOut"/> is true.</param>
+internal sealed class ConnectionDemandTracker(TimeSpan idleTimeout, TimeProvider time, Action startThread)
+{
+    private readonly Lock _lock = new();
+    private volatile bool _isPersistent = true;
+    private volatile bool _hasDemand;
+    private volatile bool _isRunning;
+    private bool _isEnabled;
+    private long _lastNeededAt;
+
+    /// <summary>Whether the connection is no longer needed. Polled by the thread.</summary>
+    public bool HasIdleTimedOut
+    {
+        get
+        {
+            if (_isPersistent || _hasDemand)
+                (_hasDemand, _lastNeededAt) = (false, time.GetTimestamp());
+            return time.GetElapsedTime(_lastNeededAt) >= idleTimeout;
+        }
+    }
+
+    /// <summary>Allows connections to be opened. May be called repeatedly.</summary>
+    /// <param name="isPersistent">Whether the connection stays open while idle.</param>
+    public void Enable(bool isPersistent)
+    {
+        lock (_lock)
+            (_isEnabled, _isPersistent) = (true, isPersistent);
+        StartIfNeeded();
+    }
+
+    /// <summary>Records that there is something to send. Thread-safe.</summary>
+    public void MarkNeeded()
+    {
+        _hasDemand = true;
+        // End writes the other flag and then reads this one. Without a full fence, each could miss the other's write.
+        Interlocked.MemoryBarrier();
+        if (!_isRunning)
+            StartIfNeeded();
+    }
+
+    /// <summary>Called when the thread exits.</summary>
+    public void OnThreadExited()
+    {
+        _isRunning = false;
+        StartIfNeeded();
+    }
+
+    private void StartIfNeeded()
+    {
+        lock (_lock)
+        {
+            if (!_isEnabled || _isRunning || !(_isPersistent || _hasDemand))
+                return;
+            (_isRunning, _lastNeededAt) = (true, time.GetTimestamp());
+        }
+        startThread();
+    }
+}

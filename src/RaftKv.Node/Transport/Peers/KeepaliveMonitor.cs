@@ -1,0 +1,35 @@
+using System.Globalization;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>
+/// Detects a dead message connection. Each side sends a keepalive about twice a second, and closes the connection if nothing arrives. Used by the
+/// connection's reader thread.
+/// </summary>
+/// <remarks>It uses real time regardless of the node's configured clock, because the peer does too.</remarks>
+internal sealed class KeepaliveMonitor(PeerConnection connection, TimeSpan idleTimeout, Action send)
+{
+    // Slightly less than one wait, so that every wait without data is followed by a keepalive.
+    private static readonly TimeSpan Interval = 0.8 * ConnectionStream.PollTimeout;
+
+    private long _sentAt = ThreadTimeProvider.Instance.GetTimestamp();
+
+    /// <summary>The callback for <see cref="PeerConnection.SetReceiveCallback"/>.</summary>
+    public void Check()
+    {
+        if (connection.IdleTime >= idleTimeout)
+            connection.Close(string.Create(CultureInfo.InvariantCulture, $"nothing was received from it for {idleTimeout.TotalSeconds:0.#} s"));
+        else
+            SendIfDue();
+    }
+
+    public void SendIfDue()
+    {
+        long now = ThreadTimeProvider.Instance.GetTimestamp();
+        if (ThreadTimeProvider.Instance.GetElapsedTime(_sentAt, now) < Interval)
+            return;
+        _sentAt = now;
+        send();
+    }
+}

@@ -1,0 +1,24 @@
+namespace RaftKv.Node.Transport;
+
+/// <summary>Limits a byte rate. Several streams may share one instance.</summary>
+internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
+{
+    private readonly Lock _lock = new();
+
+    // The timestamp at which all bytes granted so far are within the rate.
+    private long _nextSendAllowedAt = time.GetTimestamp();
+
+    /// <summary>Reserves bytes, and returns how long to wait before sending them.</summary>
+    public TimeSpan Reserve(int bytes)
+    {
+        if (bytesPerSecond == 0)
+            return TimeSpan.Zero;
+        lock (_lock)
+        {
+            long now = time.GetTimestamp();
+            long start = Math.Max(_nextSendAllowedAt, now);
+            _nextSendAllowedAt = start + (long)((double)bytes / bytesPerSecond * time.TimestampFrequency);
+            return time.GetElapsedTime(now, start);
+        }
+    }
+}

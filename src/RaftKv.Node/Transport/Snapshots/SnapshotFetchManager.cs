@@ -1,0 +1,63 @@
+using System.Net;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>The snapshot fetches in flight, at most one for each group.</summary>
+internal sealed class SnapshotFetchManager(
+    TcpTransportOptions options, WorkerPool threads, PeerConnector connector, Func<NodeId, EndPoint?> addressOf) : IDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly SortedList<GroupId, CancellationTokenSource> _cancellations = [];
+    private readonly StallTimeoutTracker _timeouts = new(options.SnapshotStallTimeout);
+    private bool _disposed;
+
+    public void Start(GroupId group, SnapshotOrder order, ISnapshotSink sink)
+    {
+        lock (_lock)
+        {
+            Stop(group);
+            if (!_disposed)
+            {
+                CancellationTokenSource cancellation = new();
+                _cancellations.Add(group, cancellation);
+                SnapshotFetcher fetcher = new(options, connector, group, order, sink, addressOf, _timeouts);
+                threads.Add(() => Run(group, fetcher, cancellation));
+                return;
+            }
+        }
+        sink.Abort("the transport has stopped");
+    }
+
+    public void Stop(GroupId group)
+    {
+        lock (_lock)
+        {
+            if (_cancellations.Remove(group, out CancellationTokenSource? cancellation))
+                cancellation.Cancel();
+        }
+    }
+
+    /// <summary>Cancels all fetches. They end on their own threads.</summary>
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _disposed = true;
+            foreach (CancellationTokenSource cancellation in _cancellations.Values)
+                cancellation.Cancel();
+            _cancellations.Clear();
+        }
+    }
+
+    private void Run(GroupId group, SnapshotFetcher fetcher, CancellationTokenSource cancellation)
+    {
+        fetcher.Run(cancellation.Token);
+        lock (_lock)
+        {
+            if (_cancellations.TryGetValue(group, out CancellationTokenSource? current) && current == cancellation)
+                _cancellations.Remove(group);
+        }
+    }
+}

@@ -1,0 +1,264 @@
+using System.Buffers;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>
+/// Fetches one snapshot chunk by chunk, and reconnects if the connection breaks. Ends with <see cref="ISnapshotSink.Complete"/> or
+/// <see cref="ISnapshotSink.Abort"/>.
+/// </summary>
+internal sealed class SnapshotFetcher(
+    TcpTransportOptions options, PeerConnector connector, GroupId group, SnapshotOrder request, ISnapshotSink sink,
+    Func<NodeId, EndPoint?> addressOf, StallTimeoutTracker timeouts)
+{
+    private const string UnresponsiveReason = "it sends nothing and does not respond to a new connection";
+
+    private readonly Backoff _backoff = Backoff.ForPeerReconnects(options.Seed ^ (ulong)group.Value);
+    private readonly TimeSpan _stallTimeout = timeouts.GetTimeout(group);
+
+    // The part of the snapshot that the sink already has, and its checksum.
+    private SnapshotHolding _received;
+    private uint _checksum;
+    private long _lastProgressAt;
+
+    // When the sender was last known to be alive.
+    private long _lastContactAt;
+    private bool _hasReceivedHeader;
+
+    public void Run(CancellationToken stopping)
+    {
+        string? reason;
+        try
+        {
+            LoadPartialSnapshot();
+            reason = Fetch(stopping);
+        }
+        catch (OperationCanceledException)
+        {
+            reason = "the fetch was cancelled";
+        }
+        catch (Exception e)
+        {
+            // The sink has failed. It decides for itself whether that is fatal to the node.
+            reason = e.Message;
+        }
+        if (reason is not null)
+            sink.Abort(reason);
+    }
+
+    // Reconnects until the snapshot is complete or the timeout expires. Returns null on success, and otherwise the reason.
+    private string? Fetch(CancellationToken stopping)
+    {
+        long begunAt = _lastContactAt = _lastProgressAt = options.Clock.GetTimestamp();
+        while (true)
+        {
+            (bool isFinal, string? reason, bool isUnreachable) = FetchOnce(stopping);
+            if (isFinal)
+                return reason;
+            stopping.ThrowIfCancellationRequested();
+            if (options.Clock.GetElapsedTime(_lastProgressAt) >= _stallTimeout)
+            {
+                timeouts.OnStalled(group);
+                return $"nothing was received for {_stallTimeout}: {reason}";
+            }
+            // A fetch from another member would start from zero, so wait for this member for as long as the transfer has already taken.
+            TimeSpan sinceContact = options.Clock.GetElapsedTime(_lastContactAt);
+            if (isUnreachable && sinceContact >= options.SilenceTimeout && sinceContact >= options.Clock.GetElapsedTime(begunAt, _lastProgressAt))
+                return $"member {request.From} cannot be reached: {reason}";
+            InterruptibleDelay.Wait(_backoff.Next(), options.Clock, stopping);
+        }
+    }
+
+    private AttemptResult FetchOnce(CancellationToken stopping)
+    {
+        if (addressOf(request.From) is not { } address)
+            return new AttemptResult(IsFinal: true, $"member {request.From} is not a peer");
+        try
+        {
+            (PeerConnection? connection, string reason) = connector.Connect(request.From, address, ConnectionPurpose.Snapshot, stopping);
+            if (connection is null)
+                return new AttemptResult(IsFinal: false, reason, IsUnreachable: true);
+            using PeerConnection owned = connection;
+            using CancellationTokenRegistration registration =
+                stopping.UnsafeRegister(static state => ((PeerConnection)state!).Close("the fetch was cancelled"), connection);
+            _lastContactAt = options.Clock.GetTimestamp();
+            connection.SetReceiveCallback(CreateIdleCheck(connection, address, stopping));
+            return Receive(connection);
+        }
+        catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
+        {
+            stopping.ThrowIfCancellationRequested();
+            return new AttemptResult(IsFinal: false, e.Message, IsUnreachable: e.Message == UnresponsiveReason);
+        }
+    }
+
+    // A silent sender may be reading its disk. A second connection distinguishes that from a frozen or dead process.
+    private Action CreateIdleCheck(PeerConnection connection, EndPoint address, CancellationToken stopping)
+    {
+        TimeSpan idleTimeAtLastProbe = TimeSpan.Zero;
+        bool hasProbeFailed = false;
+        return () =>
+        {
+            TimeSpan idleTime = connection.IdleTime;
+            if (idleTime == TimeSpan.Zero)
+            {
+                (idleTimeAtLastProbe, hasProbeFailed, _lastContactAt) = (idleTime, false, options.Clock.GetTimestamp());
+            }
+            else if (hasProbeFailed)
+            {
+                connection.Close(UnresponsiveReason);
+            }
+            else if (idleTime - idleTimeAtLastProbe >= options.SilenceTimeout)
+            {
+                (idleTimeAtLastProbe, hasProbeFailed) = (idleTime, !connector.IsResponding(request.From, address, stopping));
+                _lastContactAt = hasProbeFailed ? _lastContactAt : options.Clock.GetTimestamp();
+            }
+        };
+    }
+
+    private AttemptResult Receive(PeerConnection connection)
+    {
+        using ConnectionDeadline deadline = new(options.Clock, connection, _stallTimeout, "it sends nothing");
+        deadline.Start();
+        FrameBuffer frames = new(connection.Format);
+        frames.Add(FrameKind.SnapshotRequest, new SnapshotRequest(group, request.AtLeast, _received, _checksum).Encode());
+        connection.Send(frames.Written.Span);
+        _hasReceivedHeader = false;
+        do
+        {
+            // Time spent in the sink does not count against the sender.
+            deadline.Stop();
+            ReadOnlySequence<byte> unreadBytes = connection.Received.Unread;
+            long length = unreadBytes.Length;
+            AttemptResult? outcome = HandleFrames(ref unreadBytes, connection.Format);
+            connection.Received.Consume(length - unreadBytes.Length);
+            if (outcome is { } result)
+            {
+                if (result == AttemptResult.Success)
+                    SendDone(connection);
+                return result;
+            }
+            deadline.Start();
+        }
+        while (connection.Receive());
+        return new AttemptResult(IsFinal: false, FrameReader.Describe(FrameStatus.NeedMore));
+    }
+
+    // Returns null if more data is needed. The sink's exceptions end the fetch, and must not be mistaken for connection errors.
+    private AttemptResult? HandleFrames(ref ReadOnlySequence<byte> buffer, WireFormat format)
+    {
+        while (true)
+        {
+            FrameStatus status =
+                Frame.TryRead(ref buffer, format, SnapshotTransferHeader.BytesMax, out FrameKind kind, out ReadOnlySequence<byte> body);
+            if (status == FrameStatus.NeedMore)
+                return null;
+            if (status != FrameStatus.Done)
+                return new AttemptResult(IsFinal: false, FrameReader.Describe(status));
+            try
+            {
+                if (HandleFrame(kind, body) is { } result)
+                    return result;
+            }
+            catch (Exception e)
+            {
+                return new AttemptResult(IsFinal: true, e.Message);
+            }
+        }
+    }
+
+    private AttemptResult? HandleFrame(FrameKind kind, in ReadOnlySequence<byte> body)
+    {
+        switch (kind)
+        {
+            case FrameKind.SnapshotHeader when !_hasReceivedHeader && SnapshotTransferHeader.Decode(body.ToArray()) is { } header
+                && IsAcceptable(header):
+                HandleHeader(header);
+                return null;
+            case FrameKind.SnapshotChunk when _hasReceivedHeader && SnapshotChunkCodec.DecodeAtOffset(body, _received.Bytes) is { } chunk:
+                Write(chunk);
+                return null;
+            case FrameKind.SnapshotEnd when _hasReceivedHeader && SnapshotTransferTrailer.Decode(body.ToArray()) is { } trailer:
+                return HandleTrailer(trailer);
+            case FrameKind.Refusal:
+                return new AttemptResult(IsFinal: true, $"member {request.From} refused: {Encoding.UTF8.GetString(body)}");
+            default:
+                return new AttemptResult(IsFinal: false, FrameReader.Describe(FrameStatus.Malformed));
+        }
+    }
+
+    private AttemptResult HandleTrailer(SnapshotTransferTrailer trailer)
+    {
+        if (trailer.Length != _received.Bytes || trailer.Checksum != _checksum)
+            return new AttemptResult(IsFinal: true, $"the checksum of the state from member {request.From} does not match");
+        sink.Complete();
+        timeouts.OnCompleted(group);
+        return AttemptResult.Success;
+    }
+
+    // Lets the sender close the snapshot now instead of after a timeout.
+    private static void SendDone(PeerConnection connection)
+    {
+        FrameBuffer done = new(connection.Format);
+        done.Add(FrameKind.SnapshotDone, []);
+        try
+        {
+            connection.Send(done.Written.Span);
+        }
+        catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
+        {
+            // The snapshot is complete, so a lost confirmation does no harm.
+        }
+    }
+
+    private bool IsAcceptable(SnapshotTransferHeader header) => header.Description.Position.Index >= request.AtLeast.Index
+        && (header.Offset == 0 || (header.Offset == _received.Bytes && header.Description.Id == _received.Id));
+
+    private void HandleHeader(SnapshotTransferHeader header)
+    {
+        sink.Begin(header.Description, header.Offset);
+        _hasReceivedHeader = true;
+        if (header.Offset == 0)
+            _checksum = 0;
+        _received = new SnapshotHolding(header.Description.Id, header.Offset);
+    }
+
+    private void Write(in ReadOnlySequence<byte> chunk)
+    {
+        foreach (ReadOnlyMemory<byte> part in chunk)
+        {
+            sink.Write(_received.Bytes, part.Span);
+            _checksum = Crc32C.Compute(_checksum, part.Span);
+            _received = _received with { Bytes = _received.Bytes + part.Length };
+        }
+        _lastProgressAt = options.Clock.GetTimestamp();
+        _backoff.Reset();
+    }
+
+    private void LoadPartialSnapshot()
+    {
+        if (sink.Held is not { } received)
+            return;
+        // Round down to whole chunks, because the sender has checksums only at chunk boundaries.
+        received = received with { Bytes = received.Bytes / SnapshotChunkCodec.BytesMax * SnapshotChunkCodec.BytesMax };
+        byte[] bytes = new byte[SnapshotChunkCodec.BytesMax];
+        for (long offset = 0; offset < received.Bytes;)
+        {
+            Span<byte> part = bytes.AsSpan(0, (int)Math.Min(bytes.Length, received.Bytes - offset));
+            sink.ReadBack(offset, part);
+            _checksum = Crc32C.Compute(_checksum, part);
+            offset += part.Length;
+        }
+        _received = received;
+    }
+
+    // How one connection ended: whether the fetch is over, and the reason, which is null on success.
+    private readonly record struct AttemptResult(bool IsFinal, string? Reason, bool IsUnreachable = false)
+    {
+        public static AttemptResult Success => new(IsFinal: true, null);
+    }
+}

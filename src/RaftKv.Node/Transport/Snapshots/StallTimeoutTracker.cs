@@ -1,0 +1,27 @@
+using System.Collections.Concurrent;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>
+/// The stall timeouts of the groups' snapshot transfers. A slow state machine looks like a hung one, so a transfer that stalls is cancelled, but the
+/// next one waits twice as long. Some transfer therefore outlasts any delay. Thread-safe.
+/// </summary>
+internal sealed class StallTimeoutTracker(TimeSpan initialTimeout)
+{
+    // Timers accept no more than 49 days.
+    private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
+
+    private readonly ConcurrentDictionary<GroupId, long> _stalls = new();
+
+    public TimeSpan GetTimeout(GroupId group) => Backoff.Delay(initialTimeout, TimeoutMax, 1 + _stalls.GetValueOrDefault(group));
+
+    public void OnStalled(GroupId group)
+    {
+        if (initialTimeout != Timeout.InfiniteTimeSpan)
+            _stalls.AddOrUpdate(group, 1, static (_, stalls) => stalls + 1);
+    }
+
+    public void OnCompleted(GroupId group) => _stalls.TryRemove(group, out _);
+}

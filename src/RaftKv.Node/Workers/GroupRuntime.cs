@@ -1,0 +1,253 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Limits;
+using RaftKv.Node.Persistence;
+using RaftKv.Node.Start;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Assembles one group's parts on a host (driver, state machine, queues and limits), and closes them at the end.</summary>
+internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly HostRuntime _host;
+    private readonly GroupLogSink _log;
+    private readonly StateMachineRunner _machine;
+    private readonly GroupRunner _runner;
+    private readonly IRevisionedMachine? _revisionedMachine;
+    private readonly DriverFactory _driverFactory;
+    private readonly LogEraser _eraser;
+    private readonly INodeTestHooks? _probe;
+    private readonly bool _ownsHost;
+    private readonly JoinWorker? _joinWorker;
+    private readonly CancellationTokenSource _stopping = new();
+    private Task? _joinTask;
+    private Task? _disposeTask;
+    private Task? _writesDone;
+
+    /// <summary>Assembles a group without starting it.</summary>
+    /// <param name="id">The group's ID.</param>
+    /// <param name="members">The initial members.</param>
+    /// <param name="options">The group's options.</param>
+    /// <param name="host">The host that runs the group.</param>
+    /// <param name="openMachine">Opens the state machine. It may inspect the group's part of the log.</param>
+    /// <param name="ownsHost">Whether the host exists only for this group and closes with it.</param>
+    public GroupRuntime(
+        GroupId id, NodeId[] members, RaftNodeOptions options, HostRuntime host, Func<EntryStore, IStateMachine> openMachine, bool ownsHost)
+    {
+        Id = id;
+        _host = host;
+        (_ownsHost, _probe) = (ownsHost, options.Probe);
+        Publisher = new StatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
+        ProposalLimiter = new AdaptiveRequestLimiter(options.PendingProposalsMax, host.Memory.Requests);
+        ReadLimiter = new AdaptiveRequestLimiter(options.PendingReadsMax, host.Memory.Requests);
+        EntryStore store = new(host.Log, id, InitialConfigurationFactory.Create(members, options));
+        PersistedMembership? persisted = store.LoggedMembers;
+        IsConfiguredInitialMember = persisted is { AreInitialMembers: true } && persisted.Current.IsMember(options.NodeId)
+            && !host.HasBootstrapProposalFile;
+        ValidateConfiguredMembers(store, persisted, members, options);
+        IStateMachine machine = openMachine(store);
+        _revisionedMachine = machine as IRevisionedMachine;
+        Envelopes = machine.KeepsCommands ? null : host.Envelopes;
+        CommitLatencyTracker timer = new(host.Metrics);
+        _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadLimiter, timer, Publisher, host.Scheduler, Post) { Probe = _probe };
+        _machine = new StateMachineRunner(machine, options, host.Services, _log, Publisher, timer, Post);
+        LeaderLeaseClock? lease = options.LeaseReads ? new LeaderLeaseClock(host.Time, options.TickInterval) : null;
+        _eraser = new(host, id, _log, store, _machine, ownsHost);
+        IStoreStateMachine? storeMachine = machine as IStoreStateMachine;
+        storeMachine?.AttachLogEraser(_eraser);
+        _driverFactory = new DriverFactory(id, options, host, store, _machine, _log, Publisher)
+        {
+            ErasedThrough = () => _eraser.ReleaseThrough,
+            CreateMemberRemovalCommand = storeMachine is null ? null : storeMachine.CreateMemberRemovalCommand,
+        };
+        _runner = new GroupRunner(
+            _driverFactory.CreateDriver, _machine.BeginApply, Publisher, ProposalLimiter, lease, host.Memory.Entries, options.Probe);
+        _runner.Publish();
+        if (options.JoinThrough is not null && !_driverFactory.IsAdmitted)
+            _joinWorker = new JoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
+    }
+
+    /// <summary>Whether, at opening, the group still had its initial members, and these were configured instead of discovered.</summary>
+    public bool IsConfiguredInitialMember { get; }
+
+    public GroupId Id { get; }
+
+    public HostRuntime Host => _host;
+
+    public StatusPublisher Publisher { get; }
+
+    /// <inheritdoc cref="GroupRunner.Driver"/>
+    public NodeDriver Driver => _runner.Driver;
+
+    public RaftNodeStatus Status => Publisher.Status;
+
+    public long? Revision => _revisionedMachine?.Revision;
+
+    public int ApplyQueueLength => _machine.ApplyQueueLength;
+
+    public bool IsErasing => _eraser.IsErasing;
+
+    /// <summary>
+    /// Whether all of the group's log writes have finished. A group that stopped while the disk was full may still have votes and acknowledgements
+    /// queued behind a write.
+    /// </summary>
+    public bool AreWritesDone => _writesDone is { IsCompleted: true };
+
+    /// <inheritdoc cref="RaftNode.Recovered"/>
+    public Task Recovered => _runner.Recovered;
+
+    /// <summary>The pool for command buffers, or null if the state machine retains commands.</summary>
+    public EnvelopePool? Envelopes { get; }
+
+    public Action<NodeId, ReadOnlyMemory<byte>>? DatagramReceived { get; set; }
+
+    public AdaptiveRequestLimiter ProposalLimiter { get; }
+
+    public AdaptiveRequestLimiter ReadLimiter { get; }
+
+    public bool IsShortOfSpace => _machine.DiskSpace is { } diskSpace && (diskSpace.IsLow || !_host.Log.HasRoom);
+
+    /// <summary>Returns this group, unless its log has a format that this build does not support.</summary>
+    /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>.</exception>
+    public GroupRuntime RequireSupportedFormat() => _runner.StopReason is { Error: RaftKvError.FormatNotSpoken } refusal ? throw refusal : this;
+
+    public void Start()
+    {
+        RaftNodeStatus initialStatus = Status;
+        NodeLog.Started(
+            _host.Logger, initialStatus.NodeId, Id, _host.Options.ClusterId, initialStatus.Raft.Term, initialStatus.Raft.Last, initialStatus.Applied);
+        _host.AddGroup(this);
+        _host.Loop.AddGroup(Id, _runner);
+        _ = _host.WorkThreads.RunAsync(CloseWhenStoppedAsync);
+        if (_joinWorker is not null)
+            _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopping.Token));
+        _host.Discovery?.Start(new DiscoveryContext(
+            this, (TcpTransport)_host.Transport, () => _driverFactory.Incarnation, () => _host.IdentityTracker.HasIdentity(Id), Post,
+            _stopping.Token));
+
+        // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.
+        Post(TickInput.Instance);
+        if (_host.Fault is { } fault)
+            Post(new FaultInput(fault));
+    }
+
+    public void Post(NodeInput input)
+    {
+        _probe?.BeforePost(input);
+        _host.Loop.Post(_runner, input);
+    }
+
+    public void Post(RequestInput request, bool isOnlyRequest) => _host.Loop.Post(_runner, request, isOnlyRequest);
+
+    /// <summary>Whether to reject a command because it needs disk space and little is left.</summary>
+    public bool LacksSpaceFor(ReadOnlyMemory<byte> command) => IsShortOfSpace && !_machine.DiskSpace!.FreesSpace(command);
+
+    public void ReclaimDiskSpace() => _machine.ReclaimDiskSpace();
+
+    public bool TryRequestCheckpoint() => _machine.TryRequestCheckpoint();
+
+    public Task ChangeMembershipAsync(MembershipChange change) =>
+        MembershipTask.RunAsync(change, Status.Raft, request => Post(request, isOnlyRequest: true));
+
+    public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast) => _machine.OpenSnapshotAsync(atLeast);
+
+    /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
+    public Task DrainAsync(long graceTicks)
+    {
+        if (!_runner.HandedOver.IsCompleted)
+            Post(new DrainStartedInput(graceTicks));
+        return _runner.HandedOver;
+    }
+
+    /// <summary>Completes on a worker thread, because the continuation reads the store.</summary>
+    public Task WaitUntilMayCloseAsync() => _runner.Stopped.IsCompleted ? Task.CompletedTask : _host.WorkThreads.RunAsync(async () =>
+    {
+        DrainCompletedInput drained = new();
+        Post(drained);
+        await Task.WhenAny(drained.WhenSafeToClose, _runner.Stopped).ConfigureAwait(true);
+    });
+
+    public void EndGracePeriod() => Post(new ShutdownTimeoutInput());
+
+    public ValueTask DisposeAsync()
+    {
+        lock (_lock)
+            _disposeTask ??= _host.WorkThreads.RunAsync(() => CloseAsync(static () => ValueTask.CompletedTask));
+        return new ValueTask(_disposeTask);
+    }
+
+    /// <summary>
+    /// Closes the group and its state machine. The directory stays locked until the state machine is closed, unless the group had closed already.
+    /// </summary>
+    public async Task CloseWithMachineAsync(Func<ValueTask> closeMachine)
+    {
+        bool isClosing;
+        lock (_lock)
+        {
+            isClosing = _disposeTask is not null;
+            _disposeTask ??= _host.WorkThreads.RunAsync(() => CloseAsync(closeMachine));
+        }
+        await _disposeTask.InPlace();
+        if (isClosing)
+            await closeMachine().InPlace();
+    }
+
+    private void ValidateConfiguredMembers(EntryStore store, PersistedMembership? persisted, NodeId[] configured, RaftNodeOptions options)
+    {
+        InitialMembersValidator.ThrowIfMismatched(
+            persisted, configured, options, store.Incarnation(_host.Incarnation),
+            unknown => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknown));
+        foreach (Configuration known in persisted?.Configurations ?? [])
+            _host.IdentityTracker.OnConfigurationChanged(Id, known);
+    }
+
+    // A faulted group releases its resources automatically.
+    private async Task CloseWhenStoppedAsync()
+    {
+        await _runner.Stopped.ConfigureAwait(true);
+        await DisposeAsync().ConfigureAwait(true);
+    }
+
+    private async Task CloseAsync(Func<ValueTask> closeMachine)
+    {
+        _host.Discovery?.BeginStop();
+        Post(StopInput.Instance);
+        _stopping.Cancel();
+        await (_joinTask ?? Task.CompletedTask).ConfigureAwait(true);
+        await _runner.Stopped.ConfigureAwait(true);
+        _host.Discovery?.Stop();
+        _host.Loop.RemoveGroup(Id, _runner);
+        _host.RemoveGroup(this);
+        _host.Peers.RemoveGroup(Id);
+        _host.IdentityTracker.RemoveGroup(Id);
+        await _host.Disk.DrainAsync(_log, out _writesDone).ConfigureAwait(true);
+        try
+        {
+            await _machine.StopAsync().ConfigureAwait(true);
+        }
+        finally
+        {
+            await CloseHostAndMachineAsync(closeMachine).ConfigureAwait(true);
+        }
+    }
+
+    private async Task CloseHostAndMachineAsync(Func<ValueTask> closeMachine)
+    {
+        if (_ownsHost)
+            await _host.CloseAsync().ConfigureAwait(true);
+        try
+        {
+            await closeMachine().ConfigureAwait(true);
+        }
+        finally
+        {
+            if (_ownsHost)
+                _host.UnlockDirectory();
+            Publisher.OnShutdownCompleted(_runner.StopReason!);
+        }
+    }
+}

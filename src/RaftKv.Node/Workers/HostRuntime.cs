@@ -1,0 +1,400 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftKv.Node.Driver;
+using RaftKv.Node.Limits;
+using RaftKv.Node.Persistence;
+using RaftKv.Node.Start;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>The resources that all groups of a process share: the directory, the log, threads, the loop, connections and the clock.</summary>
+internal sealed class HostRuntime : IHostMetricsSource
+{
+    private static readonly TimeSpan SpaceCheckInterval = TimeSpan.FromSeconds(0.5);
+
+    private readonly NodeId _self;
+    private readonly DataDirectory _directory;
+    private readonly Executor _loopThread;
+    private readonly Executor _diskThread;
+    private readonly TimeSpan _tickInterval;
+    private readonly TimeProvider _time;
+    private readonly TaskCompletionSource<RaftKvException> _faulted = new();
+    private volatile RaftKvException? _fault;
+    private readonly ConcurrentDictionary<GroupId, IHostedGroup> _groups = new();
+    private readonly ClusterConflictReporter _conflicts;
+    private ITimer? _tickTimer;
+
+    // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
+    private long _spaceCheckedAt;
+    private bool _isLogLowOnSpace;
+
+    /// <summary>Creates a host over an open directory and log, and owns them from then on. Nothing runs before <see cref="Start"/>.</summary>
+    public HostRuntime(
+        RaftNodeOptions options, DataDirectory directory, long incarnation, WriteAheadLog log, Socket? listener, List<Socket> additionalListeners)
+    {
+        (Options, Incarnation, Scheduler) = (options, incarnation, Scheduler.Of(options.TimeProvider));
+        (_self, _directory) = (options.NodeId, directory);
+        _time = new ExceptionCatchingTimeProvider(ThreadTimeProvider.ReplaceIfSystem(options.TimeProvider), Fail);
+        _tickInterval = options.TickInterval;
+        ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance;
+        Log = log;
+        Memory = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
+        Executor Create(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", Fail);
+        _loopThread = Create(ExecutorKind.Loop);
+        Loop = new NodeLoop(_loopThread, Scheduler, Memory.ReceivedMessages, Memory.Entries);
+        Services = new HostServices(
+            options.NodeId,
+            Create(ExecutorKind.Apply),
+            Create(ExecutorKind.Checkpoint),
+            Create(ExecutorKind.Work),
+            _time,
+            new NodeMetrics(options),
+            logger);
+        ReadLimiter = new LogReadLimiter(Memory.LogReads, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
+        ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
+        Peers = new PeerRegistry(options.NodeId, options.Members);
+        long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
+        _conflicts = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _time, () => SummarizeLocalData(createdAt));
+        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflicts);
+        Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflicts) : null;
+        Transport = OpenTransport(options, listener, additionalListeners);
+        ReadThreads = Create(ExecutorKind.Read);
+        _diskThread = Create(ExecutorKind.Log);
+        CatchUpThrottle throttle = new(options.CatchUpBytesPerSecond, _time);
+        SlowFlushLogger slowFlushes = new(Logger, options.NodeId, _time);
+        Disk = new DiskWorker(
+            _diskThread, log, Transport, Metrics, slowFlushes, throttle, _time, fullReason => ReportDiskSpaceChange(options.NodeId, fullReason),
+            Fail);
+        Metrics.RegisterGauges(this);
+        if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(
+            endPoint => PeerListenSocketFactory.AllowsUnauthenticated(endPoint, options)) is { } open)
+            NodeLog.OpenToAnybody(Logger, options.NodeId, open);
+        PlaceholderSecretDetector.WarnIfPlaceholder(Logger, options);
+        if (log.Recovery.TornTail is { } tornTail)
+            NodeLog.LogCut(Logger, options.NodeId, tornTail.File, tornTail.Offset, tornTail.Bytes);
+        foreach (WalDamage damage in log.Recovery.Damage)
+            NodeLog.DamageFound(Logger, options.NodeId, damage.File, damage.Offset, damage.What);
+    }
+
+    /// <summary>The options, with the member ID that is stored in the directory.</summary>
+    public RaftNodeOptions Options { get; }
+
+    /// <summary>Discovers the members when membership is automatic. It then manages the transport's peers instead of <see cref="Peers"/>.</summary>
+    public DiscoveryWorker? Discovery { get; }
+
+    /// <summary>The services that the host provides to its groups.</summary>
+    public HostServices Services { get; }
+
+    public ILogger Logger => Services.Logger;
+
+    /// <summary>The handler of operator requests, or null.</summary>
+    public OperatorHandler? OperatorRequestHandler { get; set; }
+
+    public NodeMetrics Metrics => Services.Metrics;
+
+    public WriteAheadLog Log { get; }
+
+    /// <summary>The data directory.</summary>
+    public IStorageDirectory Root => _directory.Root;
+
+    /// <summary>This process's incarnation (<see cref="RaftOptions.Incarnation"/>).</summary>
+    public long Incarnation { get; }
+
+    public ITransport Transport { get; }
+
+    public PeerRegistry Peers { get; }
+
+    public ClusterIdentityTracker IdentityTracker { get; }
+
+    public MemoryBudget Memory { get; }
+
+    public NodeLoop Loop { get; }
+
+    public DiskWorker Disk { get; }
+
+    /// <summary>Null unless several groups share the log.</summary>
+    public LogCompactor? Compactor { get; private set; }
+
+    /// <inheritdoc cref="HostServices.WorkThreads"/>
+    public Executor WorkThreads => Services.WorkThreads;
+
+    /// <summary>Runs reads of a state machine that follow a read barrier.</summary>
+    public Executor ReadThreads { get; }
+
+    public EnvelopePool Envelopes { get; init; } = new();
+
+    public Scheduler Scheduler { get; }
+
+    public TimeProvider Time => _time;
+
+    public LogReadLimiter ReadLimiter { get; }
+
+    /// <summary>Returns the approximate usage of each part of the memory budget. The limits add up to the budget, apart from rounding.</summary>
+    public IReadOnlyList<MemoryQuotaUsage> GetMemoryUsage() =>
+    [
+        new("requests", Memory.Requests.BytesMax, Memory.Requests.UsedBytes),
+        new("peers", Memory.SendQueuesBytesMax, (Transport as TcpTransport)?.QueuedBytes ?? 0),
+        new("received", Memory.ReceivedMessages.BytesMax, Memory.ReceivedMessages.UsedBytes),
+        new("unwritten", Memory.Entries.UnwrittenBytesMax, Memory.Entries.UnwrittenBytes),
+        new("entries", Memory.Entries.CachedBytesMax, Memory.Entries.CachedBytes),
+        new("reads", Memory.LogReads.BytesMax, Memory.LogReads.UsedBytes),
+    ];
+
+    public IPEndPoint? ListenEndPoint { get; }
+
+    /// <summary>The groups that run here.</summary>
+    public ICollection<IHostedGroup> Groups => _groups.Values;
+
+    IEnumerable<IGroupMetricsSource> IHostMetricsSource.Groups => _groups.Values;
+
+    int IHostMetricsSource.InputQueueLength => Loop.QueueLength;
+
+    int IHostMetricsSource.WriteQueueLength => Disk.QueueLength;
+
+    bool IHostMetricsSource.IsLogFull => Disk.IsDiskFull;
+
+    /// <summary>Completes when the log can no longer be written.</summary>
+    public Task<RaftKvException> Faulted => _faulted.Task;
+
+    /// <summary>Why the host has failed, or null. It is set before the groups are notified, so a group that starts meanwhile finds it.</summary>
+    public RaftKvException? Fault => _fault;
+
+    /// <summary>Whether this node has taken part in a bootstrap through discovery.</summary>
+    public bool HasBootstrapProposalFile => BootstrapProposalFile.Exists(_directory.Root);
+
+    /// <summary>Opens all resources without starting anything.</summary>
+    public static HostRuntime Open(RaftNodeOptions options)
+    {
+        Stack<IDisposable> opened = [];
+        try
+        {
+            DataDirectory directory = DataDirectory.Open(options);
+            opened.Push(directory);
+            Socket? listener = PeerListenSocketFactory.Open(options);
+            if (listener is not null)
+                opened.Push(listener);
+            List<Socket> additionalListeners = AdditionalListenSockets.Open(listener, options);
+            additionalListeners.ForEach(opened.Push);
+            NodeIdentity identity = directory.GetOrCreateIdentity(options);
+            options = options.WithNodeId(identity.NodeId);
+            WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
+            // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it
+            // keeps ID 1, and may have the only copy of the log.
+            bool hasJoined = options.UsesDiscovery ? identity.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
+            directory.RelocateLog(identity, logOptions);
+            long openId = Scheduler.Of(options.TimeProvider).NextRandom();
+            OpenedLog log = directory.OpenLog(logOptions, hasJoined ? 2 : options.Members.Count - 1, openId);
+            opened.Push(log.Log);
+            HostRuntime runtime = new(options, directory, identity.IncarnationWithLog(log.Log.Identity), log.Log, listener, additionalListeners);
+            if (log.Unreadable is { } unreadable)
+                NodeLog.LogSetAside(runtime.Logger, options.NodeId, unreadable.Message);
+            return runtime;
+        }
+        catch
+        {
+            foreach (IDisposable part in opened)
+                part.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Returns a function that opens a group's state machine in the group's directory.</summary>
+    public Func<EntryStore, IStateMachine> MachineFactory(GroupId group, Func<IStorageDirectory, IStateMachine> open) => store =>
+        MachineFiles.Open(store, _self, () => _directory.OpenStore(group), open,
+            damage => NodeLog.StateSetAside(Logger, _self, group, damage.Message));
+
+    /// <summary>
+    /// Deletes the log entries and files of a group that is not running. The log goes first. After a crash, leftover state machine files are then
+    /// rejected at startup, whereas a log without them would look as if its state had been lost.
+    /// </summary>
+    public void DeleteGroup(GroupId group)
+    {
+        WalGroupIdMapper.Forget(Log, group, Scheduler.NextRandom() | 1);
+        _directory.DeleteStore(group);
+    }
+
+    /// <summary>Prepares the log for several groups. Call it before <see cref="Start"/>.</summary>
+    public void EnableSharedLogCompaction() => Compactor = new LogCompactor(Log, Disk, Options.LogSegmentBytes, Services, FindGroup);
+
+    public void Start()
+    {
+        (Transport as TcpTransport)?.Start();
+        if (Discovery is null)
+            Peers.Attach(Transport);
+        Loop.Start(Transport, Disk);
+        _tickTimer = _time.CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
+    }
+
+    /// <summary>Describes which members are unreachable and why. Empty if all are reachable.</summary>
+    public string DescribeUnreachablePeers() => Discovery?.WaitReason is not { Length: > 0 } waitReason
+        ? (Transport as TcpTransport)?.DescribeUnreachablePeers() ?? ""
+        : Conflict is { } conflict ? $"{waitReason} There is a conflict: {conflict}."
+        : waitReason;
+
+    /// <inheritdoc cref="RaftNode.Conflict"/>
+    public string? Conflict => _conflicts.CurrentConflict;
+
+    /// <summary>Returns a group that runs on this host, or null.</summary>
+    public IHostedGroup? FindGroup(GroupId group) => _groups.GetValueOrDefault(group);
+
+    /// <summary>Called when a new configuration takes effect in a group.</summary>
+    public void OnConfigurationChanged(GroupId group, Configuration members)
+    {
+        IdentityTracker.OnConfigurationChanged(group, members);
+        Peers.Update(group, members);
+        // Voters stay connected to each other, so that an election can start at once. A learner connects only to the leader, so its thread count does
+        // not grow with the cluster.
+        if (Discovery is not null)
+            (Transport as TcpTransport)?.SetPermanentPeers(members.IsVoter(_self) ? [.. members.Members().Where(members.IsVoter)] : []);
+    }
+
+    public void AddGroup(IHostedGroup group)
+    {
+        _groups[group.Id] = group;
+        Memory.Entries.OnGroupAdded();
+    }
+
+    public void RemoveGroup(IHostedGroup group)
+    {
+        if (_groups.TryRemove(KeyValuePair.Create(group.Id, group)))
+            Memory.Entries.OnGroupRemoved();
+    }
+
+    /// <summary>Closes everything except the directory, which stays locked. All groups must have stopped.</summary>
+    public async Task CloseAsync()
+    {
+        if (_tickTimer is not null)
+            await _tickTimer.DisposeAsync().ConfigureAwait(true);
+        await Disk.StopAsync().ConfigureAwait(true);
+        await _diskThread.StopAsync().ConfigureAwait(true);
+        await Services.ApplyThreads.StopAsync().ConfigureAwait(true);
+        await Services.CheckpointThreads.StopAsync().ConfigureAwait(true);
+        if (Transport is IAsyncDisposable transport)
+            await transport.DisposeAsync().ConfigureAwait(true);
+        else
+            (Transport as IDisposable)?.Dispose();
+        await _loopThread.StopAsync().ConfigureAwait(true);
+        Log.Dispose();
+        Metrics.Dispose();
+        // Not awaited: closing a state machine waits for its readers.
+        _ = ReadThreads.StopAsync();
+        // Not awaited, because this code runs on one of those threads. They exit when no work is left.
+        _ = WorkThreads.StopAsync();
+    }
+
+    /// <summary>Releases the directory's lock.</summary>
+    public void UnlockDirectory() => _directory.Dispose();
+
+    // Describes the first group, which is usually the only one.
+    private MemberDataSummary? SummarizeLocalData(long createdAtUnixSeconds) =>
+        (FindGroup(default) ?? Groups.MinBy(group => group.Id)) is { Recovered.IsCompleted: true } first
+        ? new MemberDataSummary(createdAtUnixSeconds, first.Revision ?? first.Status.Applied.Value, IsRevision: first.Revision is not null)
+        : null;
+
+    private void Tick()
+    {
+        Loop.PostTick();
+        Discovery?.Tick();
+        Compactor?.Tick();
+        ReadThreads.AddThreadIfBlocked();
+        if (_isLogLowOnSpace || !Log.HasRoom)
+            FreeLogSpace();
+    }
+
+    // Checkpoints let the log release entries and reuse their space.
+    private void FreeLogSpace()
+    {
+        if (_isLogLowOnSpace == Log.HasRoom)
+        {
+            _isLogLowOnSpace = !Log.HasRoom;
+            Services.ReportSpaceShortage(_isLogLowOnSpace ? "the log has no space for its next segment" : null);
+        }
+        if (!_isLogLowOnSpace || (_spaceCheckedAt != 0 && _time.GetElapsedTime(_spaceCheckedAt) < SpaceCheckInterval))
+            return;
+        _spaceCheckedAt = _time.GetTimestamp();
+        foreach (IHostedGroup group in Groups)
+            group.ReclaimDiskSpace();
+        if (!Disk.IsDiskFull)
+            Disk.ReserveSpace();
+    }
+
+    private void ReportDiskSpaceChange(NodeId node, string? fullReason)
+    {
+        if (fullReason is not null)
+            NodeLog.DiskFull(Logger, node, fullReason);
+        else
+            NodeLog.DiskHasRoom(Logger, node);
+    }
+
+    // Faults every group. Without the log no group can acknowledge anything, and after a thread or timer fails, it is unknown what was left undone.
+    private void Fail(Exception error)
+    {
+        RaftKvException reason = _fault = StopReasons.From(error);
+        // Notify the groups first. Otherwise a caller that reacts by closing the host could stop them before they learn the reason.
+        Loop.PostToAll(new FaultInput(reason));
+        _faulted.TrySetResult(reason);
+    }
+
+    private ITransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners)
+    {
+        Action<NodeId, EndPoint> nonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
+        TransportToLoopAdapter receiver = new(Loop, nonPeerConnected, Metrics, FindGroup) { Formats = options.Formats };
+        if (options.OpenTransport is { } open)
+        {
+            return open(new TransportSetup
+            {
+                NodeId = options.NodeId,
+                ClusterId = options.ClusterId,
+                Formats = options.Formats,
+                Members = options.Members,
+                Receiver = receiver,
+                Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
+                Time = _time,
+            });
+        }
+        return listener is null && options.Connections is null
+            ? StandaloneTransport.Instance
+            : OpenTcp(options, listener, additionalListeners, receiver);
+    }
+
+    private TcpTransport OpenTcp(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners, TransportToLoopAdapter receiver) => new(
+        new TcpTransportOptions
+        {
+            Self = options.NodeId,
+            ClusterId = options.ClusterId,
+            Peers = options.Members,
+            Formats = options.Formats,
+            LeaseReads = options.LeaseReads,
+            Listener = listener!,
+            ConnectionProvider = options.Connections,
+            Certificates = options.Certificates,
+            SharedSecret = options.SharedSecret,
+            PreviousSharedSecret = options.PreviousSharedSecret,
+            RequiresSelfSignedTls = (options.UsesDiscovery || options.Connections is not null) && options.SharedSecret is not null,
+            AdditionalListeners = additionalListeners,
+            AlternativeAddresses = options.AlternativeAddresses,
+            Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
+            MembershipHandler = new HostMembershipHandler(FindGroup),
+            GetOperatorHandler = () => OperatorRequestHandler,
+            IdentityTracker = IdentityTracker,
+            DiscoveryHandler = Discovery,
+            Address = Discovery?.Address ?? "",
+            QueueBytesMax = Memory.SendQueuesBytesMax,
+            SilenceTimeout = options.IdleTimeout,
+            Time = _time,
+            Logger = Logger,
+            OnUnhandledError = Fail,
+            Seed = (ulong)Scheduler.NextRandom(),
+        },
+        receiver);
+}

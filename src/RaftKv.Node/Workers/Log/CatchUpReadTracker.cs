@@ -1,0 +1,28 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Throttles and deduplicates one group's log reads for lagging members. A repeated request is covered by the read in flight. If each heartbeat
+/// caused a new read, the throttling delay would grow without bound.
+/// </summary>
+internal sealed class CatchUpReadTracker(CatchUpThrottle throttle)
+{
+    private readonly Lock _lock = new();
+    private readonly HashSet<LogIndex> _inFlight = [];
+
+    /// <summary>Returns false if a read from the same index is already in flight.</summary>
+    public bool TryBegin(LogIndex first)
+    {
+        lock (_lock)
+            return _inFlight.Add(first);
+    }
+
+    /// <summary>Completes when the throttle allows the entries to be sent.</summary>
+    public async ValueTask EndAsync(LogIndex first, long bytes)
+    {
+        await throttle.ThrottleAsync(bytes).ConfigureAwait(true);
+        lock (_lock)
+            _inFlight.Remove(first);
+    }
+}

@@ -1,0 +1,87 @@
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Batches committed entries on a follower while they arrive in quick succession and the state is not in use. Applying them one by one would wake a
+/// thread and copy the same pages each time.
+/// </summary>
+/// <remarks>
+/// Nothing is reordered. A request or a role change ends the delay immediately. There is no delay after a read or while a watch is open. So only the
+/// first serializable read or watch event after a quiet period can be late, by at most <see cref="DelayMax"/>.
+/// </remarks>
+internal sealed class FollowerApplyBatcher : IDisposable
+{
+    /// <summary>The longest time that an entry waits.</summary>
+    public static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>How long after a read entries are applied without delay.</summary>
+    public static readonly TimeSpan NoDelayAfterReadPeriod = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The batch size beyond which waiting gains nothing.</summary>
+    public const int BatchBytesMax = 64 * 1024;
+
+    private static readonly TimeSpan BurstGapMax = DelayMax / 4;
+
+    private readonly TimeProvider _time;
+    private readonly IApplyHints? _machine;
+    private readonly Action _scheduleApply;
+    private readonly ITimer _timer;
+
+    // 1 while the queue has work but no thread. The caller that resets it must schedule the queue.
+    private int _isDelayed;
+
+    // Owned by the loop.
+    private long? _queuedAt;
+    private long? _stateLastReadAt;
+    private long _bytes;
+    private bool _isNewBatch;
+    private bool _mayDelay;
+
+    /// <summary>Creates the delay for a group's apply queue.</summary>
+    /// <param name="time">The clock.</param>
+    /// <param name="machine">Null for a state machine that may be in use at any time. Its entries are never delayed.</param>
+    /// <param name="scheduleApply">Schedules the queue when the delay ends.</param>
+    public FollowerApplyBatcher(TimeProvider time, IApplyHints? machine, Action scheduleApply)
+    {
+        (_time, _machine, _scheduleApply) = (time, machine, scheduleApply);
+        _timer = time.CreateTimer(static delay => ((FollowerApplyBatcher)delay!).Flush(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>Records entries that the loop has queued. The loop then calls <see cref="TryClaimDueBatch"/>.</summary>
+    /// <param name="bytes">Their size.</param>
+    /// <param name="needsThread">Whether the queue was idle.</param>
+    public void OnQueued(long bytes, bool needsThread)
+    {
+        if (needsThread)
+        {
+            (_isNewBatch, _bytes) = (true, 0);
+            Volatile.Write(ref _isDelayed, 1);
+        }
+        long now = _time.GetTimestamp();
+        if (_machine?.TakeObserved() != false)
+            _stateLastReadAt = now;
+        _mayDelay = !IsWithin(_stateLastReadAt, NoDelayAfterReadPeriod, now) && IsWithin(_queuedAt, BurstGapMax, now);
+        (_queuedAt, _bytes) = (now, _bytes + bytes);
+    }
+
+    /// <summary>Whether the queued entries are due. If so, the caller must schedule the queue. The loop calls it after each round.</summary>
+    /// <param name="isAwaited">Whether the member itself needs them applied.</param>
+    public bool TryClaimDueBatch(bool isAwaited)
+    {
+        bool isDue = isAwaited || !_mayDelay || _bytes >= BatchBytesMax;
+        if (_isNewBatch && !isDue)
+            _timer.Change(DelayMax, Timeout.InfiniteTimeSpan);
+        _isNewBatch = false;
+        return isDue && Interlocked.Exchange(ref _isDelayed, 0) == 1;
+    }
+
+    /// <summary>Ends the delay, so that waiting entries are applied now. Thread-safe.</summary>
+    public void Flush()
+    {
+        if (Interlocked.Exchange(ref _isDelayed, 0) == 1)
+            _scheduleApply();
+    }
+
+    public void Dispose() => _timer.Dispose();
+
+    private bool IsWithin(long? since, TimeSpan duration, long now) => since is { } at && _time.GetElapsedTime(at, now) < duration;
+}

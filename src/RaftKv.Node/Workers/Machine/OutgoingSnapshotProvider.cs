@@ -1,0 +1,103 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Threads;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Opens a state machine's snapshots for other members, however long that takes. It tracks them until they are disposed of, because the transport
+/// that reads them may outlive the group.
+/// </summary>
+internal sealed class OutgoingSnapshotProvider(
+    ISnapshotMachine machine, HostServices host, ApplyQueue queue, StatusPublisher publisher, Action<NodeInput> post, Action<Exception> onError)
+{
+    private readonly WorkQueue<Action>? _backgroundOpenQueue =
+        machine.OpensBesideApply ? new WorkQueue<Action>(host.WorkThreads, opens => opens.ForEach(queue.RunUnderInstallLock), onError) : null;
+
+    private readonly Lock _lock = new();
+    private readonly List<OutgoingSnapshotReader> _openSnapshots = [];
+    private readonly TaskCompletionSource<ISnapshotReader?> _stopping = new();
+
+    /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
+    /// <remarks>A queue that has stopped drops its work, so the stop ends the wait too.</remarks>
+    public async Task<ISnapshotReader?> OpenAsync(LogPosition minimumPosition) =>
+        await (await Task.WhenAny(OpenAndAdmitAsync(minimumPosition), _stopping.Task).ConfigureAwait(true)).ConfigureAwait(true);
+
+    /// <summary>Cancels all transfers, and waits until their snapshots are disposed of. The apply queue must have stopped.</summary>
+    public async Task StopAsync()
+    {
+        _stopping.SetResult(null);
+        if (_backgroundOpenQueue is not null)
+            await _backgroundOpenQueue.StopAsync().ConfigureAwait(true);
+        OutgoingSnapshotReader[] open;
+        lock (_lock)
+            open = [.. _openSnapshots];
+        foreach (OutgoingSnapshotReader snapshot in open)
+            snapshot.Cancel("the group has stopped on the sender");
+        await Task.WhenAll(open.Select(static snapshot => snapshot.Disposed)).ConfigureAwait(true);
+    }
+
+    private async Task<ISnapshotReader?> OpenAndAdmitAsync(LogPosition minimumPosition)
+    {
+        OutgoingSnapshotReader? snapshot = await TryOpenAsync(minimumPosition).ConfigureAwait(true);
+        // A member that rebuilds its state may have released its log beyond this member's last checkpoint, so it needs a newer one.
+        if (snapshot is null && publisher.Status.Applied >= minimumPosition.Index)
+        {
+            await queue.CheckpointAsync().ConfigureAwait(true);
+            snapshot = await TryOpenAsync(minimumPosition).ConfigureAwait(true);
+        }
+        if (snapshot is null)
+            return null;
+        post(snapshot);
+        return await snapshot.Admitted.ConfigureAwait(true);
+    }
+
+    private Task<OutgoingSnapshotReader?> TryOpenAsync(LogPosition minimumPosition)
+    {
+        TaskCompletionSource<OutgoingSnapshotReader?> opened = new();
+        if (_backgroundOpenQueue is not null)
+            _backgroundOpenQueue.Add(Open);
+        else
+            queue.RunBetweenBatches(Open);
+        return opened.Task;
+
+        void Open()
+        {
+            try
+            {
+                opened.SetResult(publisher.Status.StopReason is null ? TryOpen(minimumPosition) : null);
+            }
+            catch (Exception e)
+            {
+                // Only the requesting member is affected. If the state machine is broken, its next batch fails too.
+                opened.SetException(e);
+            }
+        }
+    }
+
+    // Returns null if the snapshot is too old.
+    private OutgoingSnapshotReader? TryOpen(LogPosition minimumPosition)
+    {
+        IMachineSnapshot snapshot =
+            machine is IStoreStateMachine store ? store.OpenSnapshot(publisher.Status.ActiveFormat.Machine) : machine.OpenSnapshot();
+        OutgoingSnapshotReader? served = null;
+        try
+        {
+            if (snapshot.Position.Index < minimumPosition.Index)
+                return null;
+            served = new OutgoingSnapshotReader(snapshot, host, post, onError);
+            lock (_lock)
+            {
+                _openSnapshots.RemoveAll(static open => open.Disposed.IsCompleted);
+                _openSnapshots.Add(served);
+            }
+            return served;
+        }
+        finally
+        {
+            if (served is null)
+                snapshot.Dispose();
+        }
+    }
+}

@@ -1,0 +1,79 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+using RaftKv.Storage;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Computes digests of state slices on the checkpoint threads, in parallel with applying. At most one slice is queued, because a member that is
+/// catching up has no use for older ones.
+/// </summary>
+internal sealed class StateDigestWorker
+{
+    private readonly IAttestedMachine _machine;
+    private readonly Action<NodeInput> _post;
+    private readonly WorkQueue<bool> _jobs;
+    private readonly Lock _lock = new();
+    private OpenedSlice? _queuedSlice;
+
+    // Counts snapshot installations. A slice that was opened before the latest one is discarded.
+    private int _snapshotInstallCount;
+
+    public StateDigestWorker(HostServices host, IAttestedMachine machine, Action<NodeInput> post, Action<Exception> onError)
+    {
+        _machine = machine;
+        _post = post;
+        _jobs = new WorkQueue<bool>(host.CheckpointThreads, _ => ComputeDigest(), onError);
+    }
+
+    /// <summary>Opens a slice as of an entry. Called between two batches.</summary>
+    public void OpenSlice(LogPosition position, ReadOnlyMemory<byte> sliceStart, int format)
+    {
+        OpenedSlice opened = new(position, sliceStart, _machine.OpenSlice(sliceStart, format), _snapshotInstallCount);
+        Interlocked.Exchange(ref _queuedSlice, opened)?.Slice.Dispose();
+        _jobs.Add(true);
+    }
+
+    /// <summary>Called between two batches, before another member's state is installed. No digest of the current state is reported.</summary>
+    public void Discard()
+    {
+        lock (_lock)
+            _snapshotInstallCount++;
+        Interlocked.Exchange(ref _queuedSlice, null)?.Slice.Dispose();
+    }
+
+    /// <summary>Disposes of any queued slice. No slice may be opened afterwards.</summary>
+    public async Task StopAsync()
+    {
+        await _jobs.StopAsync().ConfigureAwait(true);
+        Interlocked.Exchange(ref _queuedSlice, null)?.Slice.Dispose();
+    }
+
+    private void ComputeDigest()
+    {
+        if (Interlocked.Exchange(ref _queuedSlice, null) is not { } opened)
+            return;
+        using IMachineSlice slice = opened.Slice;
+        AttestedInput attested = Attest(opened);
+        lock (_lock)
+        {
+            if (opened.InstallCountAtOpen == _snapshotInstallCount)
+                _post(attested);
+        }
+    }
+
+    private static AttestedInput Attest(OpenedSlice opened)
+    {
+        try
+        {
+            return new AttestedInput(opened.Position, opened.SliceStart, opened.Slice.Compute());
+        }
+        catch (StorageCorruptException damage)
+        {
+            return new AttestedInput(opened.Position, opened.SliceStart, null, damage.Message);
+        }
+    }
+
+    private sealed record OpenedSlice(LogPosition Position, ReadOnlyMemory<byte> SliceStart, IMachineSlice Slice, int InstallCountAtOpen);
+}

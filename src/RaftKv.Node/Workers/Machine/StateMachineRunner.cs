@@ -1,0 +1,142 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>One group's state machine and its workers, which apply batches, write checkpoints, compute digests and serve snapshots.</summary>
+internal sealed class StateMachineRunner
+{
+    private readonly IStateMachine _machine;
+    private readonly ILogSink _log;
+    private readonly StatusPublisher _publisher;
+    private readonly Action<NodeInput> _post;
+    private readonly StateDigestWorker? _digestWorker;
+    private readonly ApplyQueue _queue;
+    private readonly OutgoingSnapshotProvider? _snapshotProvider;
+
+    /// <summary>Assembles the parts without starting them.</summary>
+    /// <param name="machine">The state machine.</param>
+    /// <param name="options">The node's options.</param>
+    /// <param name="host">Provides the threads.</param>
+    /// <param name="log">Records that the state is untrusted.</param>
+    /// <param name="publisher">Provides the applied index and the members.</param>
+    /// <param name="timer">Is notified of committed entries.</param>
+    /// <param name="post">Posts an input to the driver.</param>
+    public StateMachineRunner(
+        IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, StatusPublisher publisher, CommitLatencyTracker timer,
+        Action<NodeInput> post)
+    {
+        (_machine, _log, _publisher, _post) = (machine, log, publisher, post);
+        _digestWorker = machine is IAttestedMachine attested ? new StateDigestWorker(host, attested, post, Fail) : null;
+        DiskSpace = machine is ISpaceAwareMachine spaceAwareMachine
+            ? new DiskSpaceGuardedMachine(spaceAwareMachine, host, work => _queue!.RunBetweenBatches(work), () => _queue!.RequestCheckpoint())
+            : null;
+        IStateMachine wrappedMachine = options.Probe?.Intercept(DiskSpace ?? machine) ?? DiskSpace ?? machine;
+        Applier = new CommandApplier(
+            wrappedMachine, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _digestWorker is { } digestWorker
+                ? digestWorker.OpenSlice
+                : null);
+        _queue = new ApplyQueue(host, machine, Applier, _digestWorker, DiskSpace, timer, post, FailMachine) { IsRepairable = IsRepairable };
+        _snapshotProvider = machine is ISnapshotMachine snapshotMachine
+            ? new OutgoingSnapshotProvider(snapshotMachine, host, _queue, publisher, post, Fail)
+            : null;
+    }
+
+    /// <inheritdoc cref="ApplyQueue.InitialPosition"/>
+    public LogPosition InitialPosition => _queue.InitialPosition;
+
+    /// <inheritdoc cref="ApplyQueue.DurablePosition"/>
+    public LogPosition DurablePosition => _queue.DurablePosition;
+
+    /// <summary>Whether the members' states can be compared.</summary>
+    public bool SupportsAttestation => _digestWorker is not null;
+
+    /// <summary>Whether the state machine supports snapshots.</summary>
+    public bool SupportsSnapshots => _machine is ISnapshotMachine;
+
+    /// <inheritdoc cref="IStoreStateMachine.Damage"/>
+    public StorageCorruptException? Damage => (_machine as IStoreStateMachine)?.Damage;
+
+    /// <inheritdoc cref="ApplyQueue.IsHalted"/>
+    public bool IsHalted => _queue.IsHalted;
+
+    /// <summary>Applies the commands. It is reset for each new driver.</summary>
+    public CommandApplier Applier { get; }
+
+    /// <summary>Accepts the driver's work.</summary>
+    public IApplySink Sink => _queue;
+
+    /// <summary>Manages disk space, or null if the state machine is not space-aware.</summary>
+    public DiskSpaceGuardedMachine? DiskSpace { get; }
+
+    /// <summary>Pages of committed entries that wait for the machine.</summary>
+    public int ApplyQueueLength => _queue.QueueLength;
+
+    /// <inheritdoc cref="ApplyQueue.BeginApply"/>
+    public IInlinableWorkItem? BeginApply(bool isAwaited) => _queue.BeginApply(isAwaited, hasSpace: DiskSpace is not { IsLow: true });
+
+    /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
+    public void ReclaimDiskSpace()
+    {
+        if (DiskSpace is null)
+            _queue.RequestCheckpoint();
+        else
+            DiskSpace.ReclaimDiskSpace();
+    }
+
+    /// <inheritdoc cref="IHostedGroup.TryRequestCheckpoint"/>
+    public bool TryRequestCheckpoint()
+    {
+        bool writesCheckpoints = SupportsSnapshots || DurablePosition != LogPosition.Zero;
+        if (writesCheckpoints)
+            _queue.RequestCheckpoint();
+        return writesCheckpoints;
+    }
+
+    /// <inheritdoc cref="ApplyQueue.CheckpointAsync"/>
+    public Task CheckpointAsync() => _queue.CheckpointAsync();
+
+    /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
+    public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast) =>
+        _snapshotProvider?.OpenAsync(atLeast) ?? Task.FromResult<ISnapshotReader?>(null);
+
+    /// <summary>Stops all workers. They run the state machine's code, so one may throw; the rest are still stopped.</summary>
+    public async Task StopAsync()
+    {
+        DiskSpace?.Dispose();
+        try
+        {
+            await _queue.StopAsync().ConfigureAwait(true);
+        }
+        finally
+        {
+            if (_snapshotProvider is not null)
+                await _snapshotProvider.StopAsync().ConfigureAwait(true);
+            (_machine as InMemoryStateMachine)?.Close();
+            if (_digestWorker is not null)
+                await _digestWorker.StopAsync().ConfigureAwait(true);
+        }
+    }
+
+    private void Fail(Exception error) => _post(new FaultInput(StopReasons.From(error)));
+
+    // The driver finds the damage with its next tick, and rebuilds the state.
+    private bool IsRepairable(Exception error) => error.GetBaseException() is StorageCorruptException && Damage is not null
+        && RepairCoordinator.CanRebuild(_publisher.Status.Raft.Configuration, _publisher.Status.NodeId);
+
+    // Marks a damaged state as untrusted, so that the next start fetches a snapshot, provided that another member stores data.
+    private void FailMachine(Exception error)
+    {
+        Configuration members = _publisher.Status.Raft.Configuration;
+        bool isDamaged = error.GetBaseException() is StorageCorruptException;
+        bool hasOtherDataMembers = members.Members().Any(member => member != _publisher.Status.NodeId && !members.IsWitness(member));
+        if (isDamaged && hasOtherDataMembers && SupportsSnapshots)
+            _log.Distrust();
+        Fail(error);
+    }
+}

@@ -1,0 +1,121 @@
+using System.Globalization;
+using Microsoft.Extensions.Logging;
+using RaftKv.Node.Discovery;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Reports a second cluster or a duplicate member (<see cref="IdentityConflictDetector"/>) in the log and the status. Thread-safe.</summary>
+/// <remarks>
+/// A conflict has the same text whether a handshake or a probe detected it. Only the event IDs differ, because both are already released.
+/// </remarks>
+/// <param name="self">This member's ID.</param>
+/// <param name="clusterId">The cluster's name.</param>
+/// <param name="logger">The logger.</param>
+/// <param name="time">The clock.</param>
+/// <param name="getLocalDataSummary">
+/// Describes this member's data. Returns null while the data is being opened, because its revision would be too low then.
+/// </param>
+internal sealed class ClusterConflictReporter(
+    NodeId self, string clusterId, ILogger logger, TimeProvider time, Func<MemberDataSummary?> getLocalDataSummary)
+{
+    private const string Advice =
+        "back up both, decide which cluster holds the data that you need, and start the members of the other one with empty directories";
+
+    // Bounds the memory that a sender with many node IDs can use. The cache of reports is cleared at this size.
+    private const int CachedReportsMax = 64;
+
+    // How long a report is reused. The other side reconnects every second, and changing revisions would otherwise log each rejection as new.
+    private static readonly TimeSpan ReportCacheDuration = TimeSpan.FromMinutes(10);
+
+    // A refused member connects again every second, so a conflict that was not seen for this long is over.
+    private static readonly TimeSpan ConflictExpiry = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(string Finding, bool IsProbed, bool IsIntact), (long CreatedAt, string Report)> _reports = [];
+    private volatile ConflictReport? _last;
+
+    /// <summary>The report of an ongoing conflict, or null.</summary>
+    public string? CurrentConflict => _last is { } last && time.GetElapsedTime(last.SeenAt) < ConflictExpiry ? last.Report : null;
+
+    /// <summary>The age and revision of this member's data.</summary>
+    public MemberDataSummary? LocalDataSummary => getLocalDataSummary();
+
+    /// <summary>Reports a second cluster that a handshake has revealed, and returns the full report.</summary>
+    /// <param name="member">The member of the other cluster.</param>
+    /// <param name="finding">The evidence.</param>
+    /// <param name="other">The age and revision of that member's data, or null if its build does not send them.</param>
+    public string ReportClusterMismatch(NodeId member, string finding, MemberDataSummary? other)
+    {
+        if (LocalDataSummary is not { } summary)
+            return finding;
+        string report = FormatComparison(finding, Describe($"member {self}", summary), Describe($"member {member}", other));
+        return Publish((finding, IsProbed: false, IsIntact: other is not null), report, NodeLog.ClustersMet);
+    }
+
+    /// <inheritdoc cref="IPeerFinderHost.ReportClusterMismatch"/>
+    public void ReportClusterMismatch(PeerReport first, PeerReport other)
+    {
+        string finding = IdentityConflictDetector.DescribeClusterMismatch(
+            clusterId, (first.Node, first.ClusterIdentity), (other.Node, other.ClusterIdentity));
+        Publish((finding, IsProbed: true, IsIntact: true), FormatComparison(finding, Describe(first), Describe(other)), NodeLog.Conflict);
+    }
+
+    /// <summary>Reports that another process uses this member's ID.</summary>
+    /// <param name="location">What is known about the other process, as part of a sentence.</param>
+    /// <param name="wasFoundByProbe">Whether a probe found it.</param>
+    public void ReportDuplicate(string location, bool wasFoundByProbe) => Publish(
+        (location, wasFoundByProbe, IsIntact: true),
+        $"two processes claim to be member {self}, and {location}. Settings or a data directory were copied, or two stores that ran alone have met; "
+        + IdentityConflictDetector.DuplicateMemberAdvice,
+        wasFoundByProbe ? NodeLog.Conflict : NodeLog.SameNodeId);
+
+    // The members are sorted, so that both sides report the same text.
+    private static string FormatComparison(string finding, params string[] members) =>
+        $"{finding}: {string.Join(", ", members.Order(StringComparer.Ordinal))}; {Advice}";
+
+    private string Publish((string Finding, bool IsProbed, bool IsIntact) key, string report, Action<ILogger, NodeId, string> log)
+    {
+        lock (_lock)
+        {
+            if (_reports.TryGetValue(key, out (long CreatedAt, string Report) known) && time.GetElapsedTime(known.CreatedAt) < ReportCacheDuration)
+                return MarkSeen(known.Report);
+            if (_reports.Count >= CachedReportsMax)
+                _reports.Clear();
+            _reports[key] = (time.GetTimestamp(), report);
+        }
+        // Update the status first, so that a caller that reacts to the log entry finds the conflict there.
+        MarkSeen(report);
+        log(logger, self, report);
+        return report;
+    }
+
+    private string MarkSeen(string report) => (_last = new ConflictReport(report, time.GetTimestamp())).Report;
+
+    private string Describe(PeerReport node) => Describe(
+        $"{PeerFormatter.FormatMember(node.Node, node.Address)} ({node.ClusterIdentity:x16})",
+        new MemberDataSummary(CreatedAtUnixSeconds: 0, node.LastLogPosition.Index.Value, IsRevision: false));
+
+    private string Describe(string member, MemberDataSummary? summary)
+    {
+        if (summary is not { } reported)
+            return $"{member} does not report its age and revision";
+        string description = string.Create(
+            CultureInfo.InvariantCulture, $"{member} is at {(reported.IsRevision ? "revision" : "entry")} {reported.RevisionOrIndex}");
+        if (reported.CreatedAtUnixSeconds <= 0 || reported.CreatedAtUnixSeconds > DateTimeOffset.MaxValue.ToUnixTimeSeconds())
+            return description;
+        DateTimeOffset since = DateTimeOffset.FromUnixTimeSeconds(reported.CreatedAtUnixSeconds);
+        return string.Create(CultureInfo.InvariantCulture, $"{description} and {FormatAge(time.GetUtcNow() - since)} old (since {since:u})");
+    }
+
+    private static string FormatAge(TimeSpan age) => age switch
+    {
+        { TotalDays: >= 2 } => $"{age.Days} days",
+        { TotalHours: >= 2 } => $"{(int)age.TotalHours} hours",
+        { TotalMinutes: >= 2 } => $"{(int)age.TotalMinutes} minutes",
+        _ => "less than 2 minutes",
+    };
+
+    private sealed record ConflictReport(string Report, long SeenAt);
+}

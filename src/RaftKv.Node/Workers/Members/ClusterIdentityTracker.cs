@@ -1,0 +1,204 @@
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Tracks which clusters this process's data directory belongs to, based on its groups' committed configurations.</summary>
+/// <remarks>
+/// Two members with different identities for one group belong to different clusters. A member that has committed data but no identity is accepted
+/// only if the configuration records it with the same incarnation, because an identity is generated only after all members are recorded
+/// (<see cref="RaftOptions.GroupIdentity"/>). A member without data may be new, or may have lost its disk.
+/// </remarks>
+internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long processInstanceId, ClusterConflictReporter? conflicts = null)
+    : IClusterIdentityTracker
+{
+    // Release 4ad1ca47 recognizes RefusalCode.HasCluster by these words, so they must not change.
+    private const string HasClusterText = "holds the data of the cluster";
+    private const string NotOfThisClusterText = "has an empty data directory and does not belong to the cluster";
+
+    private readonly Lock _lock = new();
+    private readonly SortedList<GroupId, LocalGroupInfo> _groups = [];
+
+    // Includes removed members, because they must be able to connect to learn of their removal.
+    private readonly HashSet<(GroupId Group, MemberIncarnation Disk)> _incarnations = [];
+
+    // Members that have reported that they have a group's data, until the group's driver collects them.
+    private readonly Dictionary<GroupId, HashSet<NodeId>> _membersWithData = [];
+
+    // Initial members that accept connections but have not yet reported whether they have a group's data.
+    private readonly HashSet<NodeId> _awaitedMembers = [];
+
+    public string? ExistingClusterMessage
+    {
+        get
+        {
+            lock (_lock)
+                return _groups.Values.Any(group => group.Incarnation != 0) ? $"member {self} {HasClusterText} {clusterId}" : null;
+        }
+    }
+
+    public Action OnIdentityChanged { private get; set; } = static () => { };
+
+    /// <summary>Called when a new configuration takes effect in a group, committed or not.</summary>
+    public void OnConfigurationChanged(GroupId group, Configuration current)
+    {
+        lock (_lock)
+        {
+            _groups[group] = _groups.GetValueOrDefault(group) with { CurrentConfiguration = current };
+            foreach (MemberIncarnation incarnation in current.Incarnations)
+                _incarnations.Add((group, incarnation));
+        }
+    }
+
+    /// <summary>Called when a group's configuration is known to be committed.</summary>
+    /// <param name="group">The group.</param>
+    /// <param name="committed">The configuration.</param>
+    /// <param name="incarnation">This member's incarnation in the group.</param>
+    public void OnConfigurationCommitted(GroupId group, Configuration committed, long incarnation)
+    {
+        LocalGroupInfo former;
+        lock (_lock)
+        {
+            former = _groups.GetValueOrDefault(group);
+            _groups[group] = former with { Identity = committed.Identity, Incarnation = incarnation };
+        }
+        if (former.Incarnation == 0 || former.Identity != committed.Identity)
+            OnIdentityChanged();
+    }
+
+    /// <summary>Whether a committed configuration of a group has an identity.</summary>
+    public bool HasIdentity(GroupId group)
+    {
+        lock (_lock)
+            return _groups.GetValueOrDefault(group).Identity != 0;
+    }
+
+    /// <summary>Called when a group no longer runs on this host.</summary>
+    public void RemoveGroup(GroupId group)
+    {
+        lock (_lock)
+        {
+            _groups.Remove(group);
+            _membersWithData.Remove(group);
+        }
+    }
+
+    /// <summary>Returns the members that have reported since the last call that they have a group's data.</summary>
+    public IReadOnlyCollection<NodeId> TakeMembersWithData(GroupId group)
+    {
+        lock (_lock)
+            return _membersWithData.Remove(group, out HashSet<NodeId>? membersWithData) ? membersWithData : [];
+    }
+
+    public void RecordHandshakeResponse(NodeId member, MemberIdentityInfo? identityInfo, bool hasCluster)
+    {
+        lock (_lock)
+        {
+            foreach (GroupId group in hasCluster ? _groups.Keys : identityInfo?.Groups.Select(reported => reported.Group) ?? [])
+            {
+                // Only initial members need this, and only until they have committed data.
+                if (!_groups.TryGetValue(group, out LocalGroupInfo localGroup) || localGroup.Incarnation != 0 || !localGroup.HasMember(member))
+                    continue;
+                if (!_membersWithData.TryGetValue(group, out HashSet<NodeId>? membersWithData))
+                    _membersWithData.Add(group, membersWithData = []);
+                membersWithData.Add(member);
+            }
+        }
+    }
+
+    /// <inheritdoc cref="Driver.NodeDriverOptions.IsAwaitingResponse"/>
+    public bool IsAwaitingResponse(NodeId member)
+    {
+        lock (_lock)
+            return _awaitedMembers.Contains(member);
+    }
+
+    public void SetAwaitingResponse(NodeId member, bool isAwaiting)
+    {
+        lock (_lock)
+        {
+            if (isAwaiting && _groups.Values.Any(localGroup => localGroup.Incarnation == 0 && localGroup.HasMember(member)))
+                _awaitedMembers.Add(member);
+            else
+                _awaitedMembers.Remove(member);
+        }
+    }
+
+    public void ReportDuplicate(string details) => conflicts?.ReportDuplicate(details, wasFoundByProbe: false);
+
+    public MemberIdentityInfo IdentityInfoFor(NodeId to)
+    {
+        lock (_lock)
+        {
+            GroupIdentityInfo[] summaryRows = conflicts?.LocalDataSummary is { } summary ? [summary.ToPseudoGroup()] : [];
+            GroupIdentityInfo[] groups =
+            [
+                .. _groups.Where(pair => pair.Value.Incarnation != 0).OrderBy(pair => !pair.Value.HasMember(to)).Take(
+                    MemberIdentityInfo.GroupsMax - summaryRows.Length)
+                    .Select(pair => new GroupIdentityInfo(pair.Key, pair.Value.Identity, pair.Value.Incarnation)),
+            ];
+            // Omit the history row if there are no groups, because a statement without rows means that the directory is empty.
+            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. summaryRows]);
+        }
+    }
+
+    public string? FindClusterMismatch(NodeId member, MemberIdentityInfo? identityInfo, bool allowsEmptyNonMember = false)
+    {
+        if (identityInfo is null)
+            return null;
+        string? mismatch = null;
+        lock (_lock)
+        {
+            if (identityInfo.Groups.Count == 0)
+                return allowsEmptyNonMember || AcceptsEmptyMember(member) ? null : DescribeEmptyMember(member);
+            foreach (GroupIdentityInfo reported in identityInfo.Groups)
+            {
+                if (!_groups.TryGetValue(reported.Group, out LocalGroupInfo localGroup) || localGroup.Identity == 0)
+                    continue;
+                // One shared identity proves that the directories belong to the same cluster, whatever happened to other groups.
+                if (reported.Identity == localGroup.Identity)
+                    return null;
+                if (IdentityConflictDetector.AreDifferentClusters(reported.Identity, localGroup.Identity))
+                    mismatch ??= IdentityConflictDetector.DescribeClusterMismatch(
+                        clusterId, (member, reported.Identity), (self, localGroup.Identity));
+                else if (!IsKnownIncarnation(localGroup, member, reported))
+                    mismatch ??= DescribeUnknownHistory(member, reported.Group);
+            }
+        }
+        return mismatch is null || conflicts is null
+            ? mismatch
+            : conflicts.ReportClusterMismatch(member, mismatch, MemberDataSummary.Of(identityInfo));
+    }
+
+    // Also accepts a member that is being added, which is recorded without an incarnation.
+    private bool IsKnownIncarnation(LocalGroupInfo localGroup, NodeId member, GroupIdentityInfo reported) =>
+        (localGroup.HasMember(member) && localGroup.CurrentConfiguration!.IncarnationOf(member) == 0)
+        || _incarnations.Contains((reported.Group, new MemberIncarnation(member, reported.Incarnation)));
+
+    // Until an identity exists, any empty member is accepted: a late initial member cannot be distinguished from a member of another cluster.
+    private bool AcceptsEmptyMember(NodeId member)
+    {
+        bool hasClusterIdentity = false;
+        foreach (LocalGroupInfo group in _groups.Values)
+        {
+            if (group.HasMember(member))
+                return true;
+            hasClusterIdentity |= group.Identity != 0;
+        }
+        return !hasClusterIdentity;
+    }
+
+    private string DescribeEmptyMember(NodeId member) =>
+        $"member {member} {NotOfThisClusterText} {clusterId} of member {self}; "
+        + "add it with ClusterMembers.AddAsync, or start it with JoinThrough instead of Members";
+
+    private string DescribeUnknownHistory(NodeId member, GroupId group) =>
+        $"the data directory of member {member} holds a history of group {group} that is not known in the cluster {clusterId} of member {self}";
+
+    // The current configuration, and the committed identity and incarnation. Disk is 0 until a configuration is committed.
+    private readonly record struct LocalGroupInfo(Configuration? CurrentConfiguration, long Identity, long Incarnation)
+    {
+        public bool HasMember(NodeId member) => CurrentConfiguration?.IsMember(member) == true;
+    }
+}

@@ -1,0 +1,102 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Tracks leader changes and their reasons. The loop writes it, and any thread can wait for the next change.</summary>
+internal sealed class LeaderChangeTracker
+{
+    private readonly Lock _lock = new();
+    private TaskCompletionSource _nextChange = new();
+    private LeaderChange _lastChange = new() { Leader = null, Term = default, Reason = LeaderChangeReason.Started };
+
+    // The cause, derived from the events since the last leader change.
+    private LeaderChangeReason? _cause;
+    private bool _isDiskStuck;
+    private Term _term;
+
+    /// <summary>The newest change.</summary>
+    public LeaderChange LastChange
+    {
+        get
+        {
+            lock (_lock)
+                return _lastChange;
+        }
+    }
+
+    /// <summary>Returns the newest change as soon as it differs from the one that the caller knows.</summary>
+    public async Task<LeaderChange> WaitForChangeAsync(LeaderChange? known, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            Task next;
+            lock (_lock)
+            {
+                if (_lastChange != known)
+                    return _lastChange;
+                next = _nextChange.Task;
+            }
+            await next.WaitAsync(cancellationToken).InPlace();
+        }
+    }
+
+    /// <summary>Handles the core's events in order. A role change precedes the leader change that it causes.</summary>
+    public void OnEvent(RaftEvent raftEvent)
+    {
+        switch (raftEvent)
+        {
+            case DiskStuck:
+                _isDiskStuck = true;
+                break;
+            case RoleChanged role:
+                _cause = CauseOf(role) ?? _cause;
+                _isDiskStuck = false;
+                _term = role.Term;
+                break;
+            case LeaderChanged leader:
+                Publish(leader);
+                _term = leader.Term;
+                break;
+            default:
+                break;
+        }
+    }
+
+    /// <summary>Publishes the final change, after the member has stopped.</summary>
+    public void OnStopped() => Publish(new LeaderChange { Leader = null, Term = LastChange.Term, Reason = LeaderChangeReason.MemberStopped });
+
+    private LeaderChangeReason? CauseOf(RoleChanged role)
+    {
+        if (role.Previous == Role.Leader)
+        {
+            return _isDiskStuck ? LeaderChangeReason.DiskStuck
+                : role.Term > _term ? LeaderChangeReason.HandedOver : LeaderChangeReason.QuorumLost;
+        }
+        return role.Current == Role.PreCandidate && LastChange.Leader is not null ? LeaderChangeReason.LeaderSilent : null;
+    }
+
+    private void Publish(LeaderChanged changed)
+    {
+        LeaderChange last = LastChange;
+        bool isLost = changed.Leader == NodeId.None;
+        // A follower that cannot campaign loses its leader without a role change, so no earlier event has set the cause.
+        if (isLost && changed.Term == last.Term)
+            _cause ??= LeaderChangeReason.LeaderSilent;
+        // Keep the cause of the loss until there is a new leader.
+        LeaderChangeReason reason = _cause ?? (last.Leader is null ? last.Reason : LeaderChangeReason.HandedOver);
+        if (!isLost)
+            _cause = null;
+        Publish(new LeaderChange { Leader = isLost ? null : changed.Leader, Term = changed.Term, Reason = reason });
+    }
+
+    private void Publish(LeaderChange change)
+    {
+        TaskCompletionSource signal;
+        lock (_lock)
+        {
+            (signal, _nextChange) = (_nextChange, new TaskCompletionSource());
+            _lastChange = change;
+        }
+        signal.SetResult();
+    }
+}

@@ -1,0 +1,69 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Providers;
+using Orleans.Runtime;
+using Orleans.Storage;
+
+[assembly: RegisterProvider("RaftKv", "Clustering", "Silo", typeof(ClusteringProviderBuilder))]
+[assembly: RegisterProvider("RaftKv", "Clustering", "Client", typeof(ClusteringProviderBuilder))]
+[assembly: RegisterProvider("RaftKv", "Reminders", "Silo", typeof(RemindersProviderBuilder))]
+[assembly: RegisterProvider("RaftKv", "GrainStorage", "Silo", typeof(GrainStorageProviderBuilder))]
+
+namespace Orleans.Hosting;
+
+/// <summary>Reads the options of a provider that the configuration selects with <c>ProviderType=RaftKv</c>.</summary>
+internal static class ProviderOptionsReader
+{
+    // Aspire and the providers of Orleans use this name for the service key of a client.
+    private const string ServiceKey = "ServiceKey";
+
+    public static Action<RaftKvProviderOptions> ReadOptions(IConfigurationSection section, params string[] otherSettings)
+    {
+        const string StoreKey = nameof(RaftKvProviderOptions.StoreKey), KeyPrefix = nameof(RaftKvProviderOptions.KeyPrefix);
+        string[] knownSettings = ["ProviderType", ServiceKey, StoreKey, KeyPrefix, .. otherSettings];
+        if (section.GetChildren().FirstOrDefault(setting => !knownSettings.Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is { } unknown)
+        {
+            throw new OrleansConfigurationException(
+                $"{unknown.Path} is not a setting of the RaftKv provider. Its settings are {string.Join(", ", knownSettings)}. "
+                + "Configure the store itself with AddRaftKv or AddRaftKvClient.");
+        }
+        string[] keys = [.. new[] { section[StoreKey], section[ServiceKey] }.OfType<string>().Where(static key => key.Length > 0).Distinct()];
+        if (keys.Length > 1)
+            throw new OrleansConfigurationException($"{section.Path} has different values for {StoreKey} and {ServiceKey}. Set only one of them.");
+        return options =>
+            (options.StoreKey, options.KeyPrefix) = (keys.FirstOrDefault() ?? options.StoreKey, section[KeyPrefix] ?? options.KeyPrefix);
+    }
+}
+
+internal sealed class ClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>, IProviderBuilder<IClientBuilder>
+{
+    public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
+        builder.UseRaftKvClustering(ProviderOptionsReader.ReadOptions(configurationSection));
+
+    public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection) =>
+        builder.UseRaftKvClustering(ProviderOptionsReader.ReadOptions(configurationSection));
+}
+
+internal sealed class RemindersProviderBuilder : IProviderBuilder<ISiloBuilder>
+{
+    public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
+        builder.UseRaftKvReminderService(ProviderOptionsReader.ReadOptions(configurationSection));
+}
+
+internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilder>
+{
+    private const string SerializerKey = "SerializerKey";
+
+    public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
+    {
+        builder.AddRaftKvGrainStorage(name!, ProviderOptionsReader.ReadOptions(configurationSection, SerializerKey));
+        if (configurationSection[SerializerKey] is { Length: > 0 } key)
+        {
+            builder.Services.AddOptions<RaftKvGrainStorageOptions>(name).Configure<IServiceProvider>(
+                (options, services) => options.GrainStorageSerializer = services.GetRequiredKeyedService<IGrainStorageSerializer>(key));
+        }
+    }
+}

@@ -1,0 +1,44 @@
+using Orleans.Configuration;
+using Orleans.Messaging;
+using Orleans.Runtime;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>
+/// Gives Orleans clients the gateways of the active silos, provided that these silos use this store (<see cref="SiloPresenceVerifier"/>).
+/// </summary>
+internal sealed class GatewayListProvider(OrleansStoreAdapter store, GatewayOptions options) : IGatewayListProvider
+{
+    private readonly MembershipKeys _keys = new(store, store.ClusterId);
+
+    // The revision of the roll call. It is reset to 0 once a silo has responded, because the store may later restart at a lower revision.
+    private long _rollCallRevision;
+
+    public TimeSpan MaxStaleness => options.GatewayListRefreshPeriod;
+
+    public bool IsUpdatable => true;
+
+    public Task InitializeGatewayListProvider() => InitializeGatewayListProviderAsync();
+
+    public Task InitializeGatewayListProviderAsync(CancellationToken cancellationToken = default) => store.RetryAsync(
+        async () =>
+            _rollCallRevision = await new SiloPresenceVerifier(store, _keys, store.MembershipOptions).VerifyAsClientAsync(cancellationToken)
+                .ConfigureAwait(false),
+        cancellationToken);
+
+    public async Task<IList<Uri>> GetGateways()
+    {
+        long revision = await store.GetRevisionAsync(_keys.VersionKey).ConfigureAwait(false);
+        StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.All).ConfigureAwait(false));
+        if (!table.HasSiloWrittenAfter(_rollCallRevision))
+            return [];
+        _rollCallRevision = 0;
+        return
+        [
+            .. table.Rows.Where(row => !row.PredatesRestore(revision)).Select(static row => row.Entry)
+                .Where(static silo => silo is { Status: SiloStatus.Active, ProxyPort: > 0 })
+                .Select(static silo => SiloAddress.New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation))
+                .Select(static gateway => gateway.ToGatewayUri()),
+        ];
+    }
+}

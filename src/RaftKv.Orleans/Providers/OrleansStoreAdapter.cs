@@ -1,0 +1,121 @@
+using System.Globalization;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Runtime;
+using RaftKv.Coordination;
+using RaftKv.Hosting;
+using RaftKv.Hosting.HttpPort;
+using RaftKv.Hosting.Running;
+using RaftKv.Transactions;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>
+/// Wraps the store for Orleans providers. Adds the service's key prefix, maps revisions to ETags, and throws errors that Orleans can serialize.
+/// </summary>
+internal sealed partial class OrleansStoreAdapter(IServiceProvider services, RaftKvProviderOptions options)
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The store itself, for the steps of <see cref="RetryAsync"/>.</summary>
+    public IKeyValueStore Store { get; } = services.GetRequiredKeyedService<IKeyValueStore>(options.StoreKey);
+
+    public string ClusterId => services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId;
+
+    public ClusterMembershipOptions MembershipOptions => services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value;
+
+    public ILogger Logger => services.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance;
+
+    /// <summary>The prefix of all keys of this Orleans service.</summary>
+    public string RootPrefix { get; } =
+        $"{options.KeyPrefix}{KeyPartEncoder.Escape(services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId)}/";
+
+    public static string ETagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
+
+    /// <summary>
+    /// Creates the condition that a key has the given ETag. An empty ETag matches only a missing key. A malformed ETag matches nothing.
+    /// </summary>
+    public static Compare ETagMatches(string key, string? etag) => Compare.ModRevision(key).Equal(
+        string.IsNullOrEmpty(etag) ? 0 : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : -1);
+
+    /// <summary>Waits for a quorum, which can take much longer than one request when all silos start together.</summary>
+    public Task WaitForClusterAsync(CancellationToken cancellationToken) =>
+        RetryAsync(() => Store.GetAsync(RootPrefix, cancellationToken: cancellationToken).AsTask(), cancellationToken);
+
+    /// <summary>Runs a step of the startup, and repeats it while the cluster is unavailable.</summary>
+    public async Task RetryAsync(Func<Task> step, CancellationToken cancellationToken)
+    {
+        RequireOwnPort();
+        TimeSpan timeout = MembershipOptions.MaxJoinAttemptTime;
+        long start = TimeProvider.System.GetTimestamp();
+        for (string? loggedReason = null; ;)
+        {
+            try
+            {
+                await step().ConfigureAwait(false);
+                return;
+            }
+            catch (Exception failure) when (FailureClassifier.IsTransient(Store, failure))
+            {
+                string reason = StoreEnvironment.EmbeddedStoreOf(Store)?.Status.NotReadyReason ?? failure.Message;
+                if (TimeProvider.System.GetElapsedTime(start) >= timeout)
+                {
+                    throw new OrleansException(
+                        $"Orleans cannot start, because the RaftKv cluster was not available within {timeout} (MaxJoinAttemptTime). {reason} "
+                        + "If replicas wait for each other, start them in parallel.");
+                }
+                if (reason != loggedReason)
+                    LogWaiting(Logger, loggedReason = reason);
+            }
+            await Task.Delay(RetryDelay, TimeProvider.System, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    public Task<KeyValue?> GetAsync(string key) => CallAsync(() => Store.GetAsync(key), $"read {key}");
+
+    /// <summary>Gets the store's current revision by reading a key for which the caller has permission.</summary>
+    public async Task<long> GetRevisionAsync(string key) =>
+        (await CallAsync(() => Store.RangeAsync(KeyRange.Single(key)), $"read {key}").ConfigureAwait(false)).Revision;
+
+    /// <summary>Reads a range at one revision, page by page.</summary>
+    public Task<List<KeyValue>> ListAsync(KeyRange range) => CallAsync(() => Store.EnumerateAsync(range).ToListAsync(), $"read {range}");
+
+    /// <param name="transaction">The write.</param>
+    /// <param name="subject">What is written, for the error message.</param>
+    public Task<TransactionResult> WriteAsync(Transaction transaction, string subject) =>
+        CallAsync(() => Store.TransactAsync(transaction), $"write {subject}", isWrite: true);
+
+    // Orleans sends exceptions to callers on other silos and to clients, which may not know RaftKv's types. So there is no inner exception.
+    private static async Task<T> CallAsync<T>(Func<ValueTask<T>> call, string action, bool isWrite = false)
+    {
+        try
+        {
+            return await call().ConfigureAwait(false);
+        }
+        catch (RaftKvException failure) when (isWrite && failure.Outcome != WriteOutcome.NotApplied)
+        {
+            throw new OrleansException($"The request to {action} failed, and may have been applied. Read before you write again. {failure.Message}");
+        }
+        catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
+        {
+            throw new OrleansException($"Cannot {action}, and nothing was changed. {failure.Message}");
+        }
+    }
+
+    [LoggerMessage(300, LogLevel.Warning, "Orleans is waiting for the RaftKv cluster: {Reason}")]
+    private static partial void LogWaiting(ILogger logger, string reason);
+
+    private void RequireOwnPort()
+    {
+        if (services.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(options.StoreKey ?? Options.DefaultName)
+            .Connections is HttpConnectionProvider)
+        {
+            throw new OrleansConfigurationException(
+                "Orleans clustering and reminders cannot use a store with UseHttpPort: the silo needs the store before the web server listens. "
+                + "Remove UseHttpPort, and give the store its own port in Peers.");
+        }
+    }
+}

@@ -1,0 +1,27 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using Orleans.Runtime;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>The stored form of the membership and reminder tables (docs/format.md).</summary>
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(SiloRow))]
+[JsonSerializable(typeof(ReminderRow))]
+internal sealed partial class RowJsonContext : JsonSerializerContext
+{
+    public static T Read<T>(KeyValue pair, JsonTypeInfo<T> type)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(pair.Value.Span, type) ?? throw new JsonException("The value is null.");
+        }
+        catch (JsonException invalid)
+        {
+            throw new OrleansException($"The key {pair.KeyText} has a value that Orleans did not write. Correct or delete it. {invalid.Message}");
+        }
+    }
+}
+
+internal sealed record ReminderRow(DateTime StartAt, TimeSpan Period);

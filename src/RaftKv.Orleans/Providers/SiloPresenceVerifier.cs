@@ -1,0 +1,137 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Runtime;
+using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+using RaftKv.Watch;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>
+/// Verifies that the silos in the membership table use this store. A restored or cloned store lists the silos of the original, which may still run.
+/// Orleans would connect to them, and they would send calls to grains that save their state in the copy.
+/// </summary>
+/// <remarks>
+/// The caller writes the roll-call key, and each silo answers with a heartbeat. One answer proves the whole table, because the answering silo
+/// verified the table when it joined. Silos of release dc9170f0 answer only with their periodic heartbeat, so the wait covers that period.
+/// </remarks>
+internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter provider, MembershipKeys keys, ClusterMembershipOptions options)
+{
+    private const int PollsBeforeWarning = 6;
+
+    private static readonly TimeSpan PollDelayMin = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan PollDelayMax = TimeSpan.FromMilliseconds(500);
+
+    private readonly IKeyValueStore _store = provider.Store;
+    private readonly TimeProvider _time = TimeProvider.System;
+    private readonly TimeSpan _timeout = options.IAmAliveTablePublishTimeout + options.ProbeTimeout;
+
+    /// <summary>Prepares the table for a joining silo: declares the other silos dead, unless they use this store.</summary>
+    public async Task EvictAbsentSilosAsync(SiloAddress self, CancellationToken cancellationToken)
+    {
+        long revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+        // First evict the rows from before a restore or this silo's restart. Silos that restart together then do not wait for each other's old rows.
+        await EvictAsync(
+            self, table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(revision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
+            "the store was restored or the silo has restarted", cancellationToken).ConfigureAwait(false);
+        long callRevision = await RequestHeartbeatAsync(revision, cancellationToken).ConfigureAwait(false);
+        await EvictAsync(
+            self, table => table.HasSiloWrittenAfter(callRevision) ? null : table.LiveRows.FirstOrDefault(),
+            $"no silo has written to this store for {_timeout}", cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Asks the silos, on behalf of an Orleans client, to show that they use this store.</summary>
+    /// <returns>
+    /// The revision to pass to <see cref="StoredMembershipTable.HasSiloWrittenAfter"/>. A client that cannot write gets 0, and trusts the table.
+    /// </returns>
+    public async Task<long> VerifyAsClientAsync(CancellationToken cancellationToken)
+    {
+        long revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            return await RequestHeartbeatAsync(revision, cancellationToken).ConfigureAwait(false);
+        }
+        catch (RaftKvException refused) when (refused.Error is RaftKvError.AccessDenied or RaftKvError.NoSpace)
+        {
+            return 0;
+        }
+    }
+
+    /// <summary>Answers roll calls until the token is canceled or the store fails permanently.</summary>
+    public async Task RespondAsync(SiloAddress self, CancellationToken stopping)
+    {
+        TraceSuppressor.Suppress();
+        while (!stopping.IsCancellationRequested)
+        {
+            try
+            {
+                // The first heartbeat answers any call that was made while the watch was down.
+                WatchOptions watchOptions = new() { FromRevision = await WriteHeartbeatAsync().ConfigureAwait(false) + 1 };
+                await foreach (WatchBatch batch in _store.WatchAsync(KeyRange.Single(keys.RollCallKey), watchOptions, stopping).ConfigureAwait(false))
+                {
+                    if (batch.Events.Count > 0)
+                        await WriteHeartbeatAsync().ConfigureAwait(false);
+                }
+            }
+            catch (Exception failure) when (failure is RaftKvException or CompactedException or ObjectDisposedException or OperationCanceledException)
+            {
+                // Do not log the failure. Orleans' periodic heartbeat gets the same error and logs it.
+                if (!FailureClassifier.IsTransient(_store, failure))
+                    return;
+            }
+            await Task.Delay(PollDelayMax, _time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        async Task<long> WriteHeartbeatAsync() =>
+            (await _store.TransactAsync(keys.WriteHeartbeat(self, _time.GetUtcNow().UtcDateTime), stopping).ConfigureAwait(false)).Revision;
+    }
+
+    [LoggerMessage(305, LogLevel.Warning, "Orleans is waiting up to {Timeout} for a heartbeat from one of the silos in the membership table")]
+    private static partial void LogWaiting(ILogger logger, TimeSpan timeout);
+
+    [LoggerMessage(306, LogLevel.Information, "The silo {Silo} was declared dead, because {Reason}")]
+    private static partial void LogEvicted(ILogger logger, SiloAddress silo, string reason);
+
+    // Returns 0 once a silo has answered. Returns the revision of the call if no silo is left to answer, or if the time is up.
+    private async Task<long> RequestHeartbeatAsync(long revision, CancellationToken cancellationToken)
+    {
+        if (!HasLiveSilo(await ReadAsync(cancellationToken).ConfigureAwait(false)))
+            return revision;
+        long callRevision = (await _store.PutAsync(keys.RollCallKey, "", cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+        long start = _time.GetTimestamp();
+        for (int polls = 1; _time.GetElapsedTime(start) < _timeout; polls++)
+        {
+            await Task.Delay(Backoff.Delay(PollDelayMin, PollDelayMax, polls), _time, cancellationToken).ConfigureAwait(false);
+            StoredMembershipTable table = await ReadAsync(cancellationToken).ConfigureAwait(false);
+            if (table.HasSiloWrittenAfter(callRevision))
+                return 0;
+            if (!HasLiveSilo(table))
+                break;
+            if (polls == PollsBeforeWarning)
+                LogWaiting(provider.Logger, _timeout);
+        }
+        return callRevision;
+
+        bool HasLiveSilo(StoredMembershipTable table) => table.LiveRows.Any(row => !row.PredatesRestore(revision));
+    }
+
+    // Reads the table again after each write, because other silos may be joining too.
+    private async Task EvictAsync(
+        SiloAddress self, Func<StoredMembershipTable, StoredMembershipTable.Row?> choose, string reason, CancellationToken cancellationToken)
+    {
+        while (await ReadAsync(cancellationToken).ConfigureAwait(false) is var table && choose(table) is var (entry, etag, _))
+        {
+            entry.Status = SiloStatus.Dead;
+            entry.AddSuspector(self, _time.GetUtcNow().UtcDateTime);
+            if ((await _store.TransactAsync(keys.UpdateRow(entry, etag, table.Version.Next()), cancellationToken).ConfigureAwait(false)).Succeeded)
+                LogEvicted(provider.Logger, entry.SiloAddress, reason);
+        }
+    }
+
+    private async Task<long> ReadRevisionAsync(CancellationToken cancellationToken) =>
+        (await _store.RangeAsync(KeyRange.Single(keys.VersionKey), cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+
+    private async Task<StoredMembershipTable> ReadAsync(CancellationToken cancellationToken) =>
+        new(keys, await _store.EnumerateAsync(keys.All, cancellationToken: cancellationToken).ToListAsync(cancellationToken).ConfigureAwait(false));
+}

@@ -1,0 +1,47 @@
+using Orleans;
+using Orleans.Runtime;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>The membership table as it was read from the store.</summary>
+internal sealed class StoredMembershipTable
+{
+    public StoredMembershipTable(MembershipKeys keys, IEnumerable<KeyValue> pairs)
+    {
+        Dictionary<string, KeyValue> table = pairs.ToDictionary(static pair => pair.KeyText);
+        Rows = [.. table.Values.Where(pair => pair.KeyText.StartsWith(keys.RowPrefix, StringComparison.Ordinal)).Select(ReadRow)];
+        KeyValue? version = table.GetValueOrDefault(keys.VersionKey);
+        int number = version is null ? 0 : RowJsonContext.Read(version, RowJsonContext.Default.Int32);
+        Version = new TableVersion(number, OrleansStoreAdapter.ETagOf(version?.ModRevision ?? 0));
+
+        Row ReadRow(KeyValue pair)
+        {
+            MembershipEntry entry = RowJsonContext.Read(pair, RowJsonContext.Default.SiloRow).ToEntry();
+            KeyValue? heartbeat = table.GetValueOrDefault(keys.HeartbeatKey(entry.SiloAddress));
+            if (heartbeat is not null && RowJsonContext.Read(heartbeat, RowJsonContext.Default.DateTime) is var time && time > entry.IAmAliveTime)
+                entry.IAmAliveTime = time;
+            return new Row(entry, OrleansStoreAdapter.ETagOf(pair.ModRevision), Math.Max(pair.ModRevision, heartbeat?.ModRevision ?? 0));
+        }
+    }
+
+    public IReadOnlyList<Row> Rows { get; }
+
+    public TableVersion Version { get; }
+
+    /// <summary>The rows of the silos that have not been declared dead.</summary>
+    public IEnumerable<Row> LiveRows => Rows.Where(static row => row.Entry.Status != SiloStatus.Dead);
+
+    /// <summary>Whether a live silo has written to this store after the given revision.</summary>
+    public bool HasSiloWrittenAfter(long callRevision) => LiveRows.Any(row => row.LastWriteRevision > callRevision);
+
+    /// <param name="Entry">The row, with the time of its last heartbeat.</param>
+    /// <param name="ETag">The row's ETag.</param>
+    /// <param name="LastWriteRevision">The revision of the last change to the row or to its heartbeat.</param>
+    public sealed record Row(MembershipEntry Entry, string ETag, long LastWriteRevision)
+    {
+        /// <summary>
+        /// Whether the store was restored after the silo last wrote. A restore raises the revision by far more than it grows between heartbeats.
+        /// </summary>
+        public bool PredatesRestore(long storeRevision) => storeRevision - LastWriteRevision >= StoreRecovery.RevisionBump;
+    }
+}

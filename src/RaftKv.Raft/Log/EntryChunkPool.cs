@@ -1,0 +1,20 @@
+namespace RaftKv.Raft.Log;
+
+/// <summary>A pool of reusable entry chunks.</summary>
+internal sealed class EntryChunkPool
+{
+    // In steady state, the window releases one chunk for each that it takes. A member that is catching up takes several first, enough for one log
+    // read or a few messages. The pool holds at most 128 KiB.
+    private const int ChunksMax = 16;
+
+    private BoundedPool<EntryChunk> _free = new(ChunksMax);
+
+    public EntryChunk Take(LogIndex first, long startBytes, long bytesMax)
+    {
+        EntryChunk chunk = _free.Take() ?? new EntryChunk(this);
+        chunk.Initialize(first, startBytes, bytesMax);
+        return chunk;
+    }
+
+    public void Add(EntryChunk chunk) => _free.Add(chunk);
+}

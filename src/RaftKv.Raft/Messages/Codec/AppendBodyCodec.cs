@@ -1,0 +1,65 @@
+namespace RaftKv.Raft.Messages;
+
+/// <summary>The body of an append request: previous position, commit index, then per entry its position, kind and payload.</summary>
+internal static class AppendBodyCodec
+{
+    private const int FixedBytes = 3 * sizeof(long) + sizeof(int);
+    private const int EntryBytesMin = 2 * sizeof(long) + sizeof(byte) + sizeof(int);
+
+    public static int Measure(AppendRequest request)
+    {
+        int bytes = FixedBytes;
+        foreach (Entry entry in request.Entries.Span)
+            bytes = checked(bytes + EntryBytesMin + entry.Payload.Length);
+        return bytes;
+    }
+
+    public static void Write(AppendRequest request, ref RaftWireWriter writer)
+    {
+        writer.WritePosition(request.Previous);
+        writer.WriteInt64(request.Commit.Value);
+        writer.WriteCount(request.Entries.Length);
+        foreach (Entry entry in request.Entries.Span)
+        {
+            writer.WritePosition(entry.Position);
+            writer.WriteByte((byte)entry.Kind);
+            writer.WriteBytes(entry.Payload.Span);
+        }
+    }
+
+    /// <summary>Sums the payload sizes of the next entries, up to a limit.</summary>
+    /// <param name="reader">A reader positioned at the first entry's payload length.</param>
+    /// <param name="count">How many entries are left.</param>
+    /// <param name="bytesMax">The limit on the sum. The entry that would exceed it is not counted.</param>
+    public static int MeasurePayloads(RaftWireReader reader, int count, int bytesMax)
+    {
+        int bytes = 0;
+        for (int i = 0; i < count && !reader.Failed; i++)
+        {
+            int length = reader.Skip();
+            if (bytes + length > bytesMax)
+                break;
+            bytes += length;
+            reader.ReadPosition();
+            reader.ReadByte();
+        }
+        return bytes;
+    }
+
+    public static AppendRequest Read(MessageHeader header, ref RaftWireReader reader)
+    {
+        LogPosition previous = reader.ReadPosition();
+        LogIndex commit = new(reader.ReadInt64());
+        Entry[] entries = new Entry[reader.ReadCount(EntryBytesMin)];
+        PayloadAllocator allocator = new();
+        for (int i = 0; i < entries.Length; i++)
+            entries[i] = new Entry(reader.ReadPosition(), (EntryKind)reader.ReadByte(), allocator.Copy(ref reader, entries.Length - i));
+        return new AppendRequest
+        {
+            Header = header,
+            Previous = previous,
+            Commit = commit,
+            Entries = entries,
+        };
+    }
+}

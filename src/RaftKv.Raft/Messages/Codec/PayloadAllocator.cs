@@ -1,0 +1,30 @@
+namespace RaftKv.Raft.Messages;
+
+/// <summary>
+/// Allocates the payloads of one message. Small payloads share an array, which is cheaper than an array for each. The shared array is kept small,
+/// because any one payload keeps all of it alive.
+/// </summary>
+internal struct PayloadAllocator
+{
+    private const int SharedBufferBytesMax = 2048;
+    private const int SmallPayloadBytesMax = 512;
+
+    private byte[]? _sharedBuffer;
+    private int _used;
+
+    /// <summary>Copies the next length-prefixed payload into memory that the message owns.</summary>
+    /// <param name="reader">A reader positioned at the payload's length.</param>
+    /// <param name="entriesLeft">How many entries are to be read, this one included.</param>
+    public ReadOnlyMemory<byte> Copy(ref RaftWireReader reader, int entriesLeft)
+    {
+        int length = reader.PeekLength();
+        if (length is 0 or > SmallPayloadBytesMax || (entriesLeft == 1 && _sharedBuffer is null))
+            return reader.ReadBytes();
+        if (_sharedBuffer is null || _used + length > _sharedBuffer.Length)
+            (_sharedBuffer, _used) = (new byte[AppendBodyCodec.MeasurePayloads(reader, entriesLeft, SharedBufferBytesMax)], 0);
+        Memory<byte> copy = _sharedBuffer.AsMemory(_used, length);
+        reader.ReadBytes(copy.Span);
+        _used += length;
+        return copy;
+    }
+}

@@ -1,0 +1,74 @@
+namespace RaftKv.Raft.Messages;
+
+/// <summary>Encodes and decodes the bodies of forwarded proposals and their responses.</summary>
+internal static class ProposeBodyCodec
+{
+    private const int FixedBytes = sizeof(long) + sizeof(int);
+    private const int ProposalBytesMin = sizeof(long) + sizeof(int);
+    private const int ResultBytes = 4 * sizeof(long) + sizeof(byte);
+
+    public static int Measure(ProposeRequest request)
+    {
+        int bytes = FixedBytes;
+        foreach (ref readonly Proposal proposal in request.Proposals.Span)
+            bytes = checked(bytes + ProposalBytesMin + proposal.Payload.Length);
+        return bytes;
+    }
+
+    public static int Measure(ProposeResponse response) => checked(FixedBytes + response.Results.Length * ResultBytes);
+
+    public static void Write(ProposeRequest request, ref RaftWireWriter writer)
+    {
+        writer.WriteInt64(request.Session);
+        writer.WriteCount(request.Proposals.Length);
+        foreach (ref readonly Proposal proposal in request.Proposals.Span)
+        {
+            writer.WriteInt64(proposal.RequestId);
+            writer.WriteBytes(proposal.Payload.Span);
+        }
+    }
+
+    public static void Write(ProposeResponse response, ref RaftWireWriter writer)
+    {
+        writer.WriteInt64(response.Session);
+        writer.WriteCount(response.Results.Length);
+        foreach (ref readonly ProposalResult result in response.Results.Span)
+        {
+            writer.WriteInt64(result.RequestId);
+            writer.WriteByte((byte)result.Status);
+            writer.WritePosition(result.Position);
+            writer.WriteInt64(result.Leader.Value);
+        }
+    }
+
+    public static ProposeRequest ReadRequest(MessageHeader header, ref RaftWireReader reader)
+    {
+        long session = reader.ReadInt64();
+        Proposal[] proposals = new Proposal[reader.ReadCount(ProposalBytesMin)];
+        for (int i = 0; i < proposals.Length; i++)
+            proposals[i] = new Proposal(reader.ReadInt64(), reader.ReadBytes());
+        return new ProposeRequest
+        {
+            Header = header,
+            Session = session,
+            Proposals = proposals,
+        };
+    }
+
+    public static ProposeResponse ReadResponse(MessageHeader header, ref RaftWireReader reader)
+    {
+        long session = reader.ReadInt64();
+        ProposalResult[] results = new ProposalResult[reader.ReadCount(ResultBytes)];
+        for (int i = 0; i < results.Length; i++)
+        {
+            results[i] = new ProposalResult(
+                reader.ReadInt64(), (ProposeStatus)reader.ReadByte(), reader.ReadPosition(), new NodeId(reader.ReadInt64()));
+        }
+        return new ProposeResponse
+        {
+            Header = header,
+            Session = session,
+            Results = results,
+        };
+    }
+}

@@ -1,0 +1,38 @@
+namespace RaftKv.Raft.Replication;
+
+/// <summary>Estimates how many ticks a disk takes for a write: this member's disk, or a peer's as its acknowledgements show it.</summary>
+/// <remarks>The estimate follows the slowest recent write, so that a single fast write does not make an erratic disk look fast.</remarks>
+internal struct WriteLatencyEstimator
+{
+    // The estimate decays over time, because an idle disk gives no samples, and a stall that has ended must not count forever.
+    private const int HalfLifeTicks = 100;
+
+    private int _peak;
+    private int _idleTicks;
+    private bool _hasCompletedInTick;
+
+    /// <summary>For how many ticks writes have been waiting without any of them completing.</summary>
+    public int WaitingTicks { get; private set; }
+
+    /// <summary>The estimate, including the write in flight.</summary>
+    public readonly int EstimatedTicks => Math.Max(_peak, WaitingTicks);
+
+    /// <summary>The estimate from completed writes, rounded down. It is 0 for a write that merely spans a tick.</summary>
+    public readonly int CompletedWriteTicks => Math.Max(0, _peak - 1);
+
+    public void Tick(bool isWaiting)
+    {
+        _hasCompletedInTick = false;
+        (WaitingTicks, _idleTicks) = isWaiting ? (WaitingTicks + 1, 0) : (0, _idleTicks + 1);
+        if (_idleTicks == HalfLifeTicks)
+            (_peak, _idleTicks) = (_peak / 2, 0);
+    }
+
+    /// <summary>Records a completed write. Writes that complete in the same tick count once, because one flush acknowledges many.</summary>
+    public void OnWriteCompleted()
+    {
+        if (!_hasCompletedInTick)
+            _peak = Math.Max(WaitingTicks, (int)(_peak * 7L / 8));
+        (WaitingTicks, _hasCompletedInTick) = (0, true);
+    }
+}

@@ -1,0 +1,262 @@
+using RaftKv.Raft.Membership;
+using RaftKv.Raft.Replication;
+
+namespace RaftKv.Raft.Roles;
+
+/// <summary>
+/// The leader's side of membership changes. It leaves joint configurations and promotes learners automatically. It allows one change at a time,
+/// because overlapping changes could produce quorums that do not intersect (thesis 4.1).
+/// </summary>
+internal sealed class LeaderMembershipManager(Protocol protocol, Replicator replicator)
+{
+    private readonly SortedList<NodeId, CatchUpRound> _catchUpRounds = [];
+    private readonly SortedList<NodeId, long> _lostDisks = [];
+    private bool _mayRecordIncarnations = protocol.Options.Incarnation != 0;
+    private bool _mayRaiseFormat = protocol.Options.RaisesFormat;
+    private bool _mayAssignIdentity = protocol.Options.GroupIdentity != 0;
+
+    /// <summary>Whether the current configuration and an entry of this term are committed, so that the next change may start.</summary>
+    private bool CanStartChange => protocol.Configurations.Index <= protocol.Commit && protocol.HasCommittedInTerm;
+
+    /// <summary>
+    /// Whether the leader must step down, because a committed configuration no longer has it as a voter (thesis 4.2.2). If it stepped down before the
+    /// commit, the others might still need it to win an election.
+    /// </summary>
+    public bool IsLeaderRemoved => !protocol.Configuration.IsVoter(protocol.Self)
+        && protocol.Configurations.Index <= protocol.Commit && protocol.HasCommittedInTerm;
+
+    /// <summary>Whether no membership work is pending.</summary>
+    public bool IsIdle =>
+        CanStartChange && !protocol.Configuration.IsJoint && protocol.Configuration.Joining.IsEmpty && _lostDisks.Count == 0;
+
+    public ChangeResult Change(ReadOnlySpan<MemberChange> changes, ChangeMode mode)
+    {
+        if (!protocol.HasCommittedInTerm)
+            return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
+        if (!CanStartChange || protocol.Configuration.IsJoint)
+            return Refuse(ChangeStatus.InFlight, ChangeError.None);
+        if (AddsIncompatibleMember(changes))
+            return Refuse(ChangeStatus.Refused, ChangeError.FormatNotSpoken);
+        Configuration current = protocol.Configuration;
+        Configuration next = current;
+        ChangeError error = mode == ChangeMode.Automatic ? Changer.Simple(current, changes, out next) : ChangeError.NeedsJoint;
+        if (error == ChangeError.NeedsJoint)
+            error = Changer.EnterJoint(current, mode != ChangeMode.JointUntilLeft, changes, out next);
+        return error == ChangeError.None ? Append(next) : Refuse(ChangeStatus.Refused, error);
+    }
+
+    public ChangeResult LeaveJoint()
+    {
+        if (!protocol.HasCommittedInTerm)
+            return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
+        if (!CanStartChange)
+            return Refuse(ChangeStatus.InFlight, ChangeError.None);
+        ChangeError error = Changer.LeaveJoint(protocol.Configuration, out Configuration next);
+        return error == ChangeError.None ? Append(next) : Refuse(ChangeStatus.Refused, error);
+    }
+
+    /// <summary>Raises the format to the newest that every member supports.</summary>
+    public ChangeResult RaiseFormat(bool ignoreNeverSeen = false)
+    {
+        if (!protocol.HasCommittedInTerm)
+            return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
+        if (!CanStartChange || protocol.Configuration.IsJoint)
+            return Refuse(ChangeStatus.InFlight, ChangeError.None);
+        if (protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen) is not { } newer)
+            return Refuse(ChangeStatus.Refused, ChangeError.NoNewerFormat);
+        ChangeError error = Changer.Raise(protocol.Configuration, newer, out Configuration next);
+        Invariant.Check(error == ChangeError.None);
+        return Append(WithIdentity(next) ?? next);
+    }
+
+    /// <summary>Handles new reports of supported formats. It wakes a quiesced group only if the format can be raised.</summary>
+    public void OnPeerFormatsChanged()
+    {
+        if (!protocol.Options.RaisesFormat || protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen: true) is null)
+            return;
+        _mayRaiseFormat = true;
+        protocol.Quiescence.RecordActivity();
+    }
+
+    public void OnConfigurationChanged()
+    {
+        OnIncarnationReported();
+        _mayRaiseFormat = protocol.Options.RaisesFormat;
+        _mayAssignIdentity = protocol.Options.GroupIdentity != 0;
+    }
+
+    /// <summary>
+    /// Handles a member whose disk identity differs from the recorded identity. A former identity is ignored while the member responds with the
+    /// recorded identity. The former identity then comes from a delayed message, and readmitting it would lock out a healthy member.
+    /// </summary>
+    public void OnDiskLost(NodeId node, long incarnation)
+    {
+        if (replicator.Find(node) is { IsRecentlyActive: true } && protocol.Configurations.IsFormerIncarnation(node, incarnation))
+            return;
+        if (!_lostDisks.TryGetValue(node, out long known) || known != incarnation)
+            protocol.Outbox.Add(new AmnesiaFound { Term = protocol.Term, Node = node });
+        _lostDisks[node] = incarnation;
+    }
+
+    /// <summary>Notes that there may be a disk identity to record in the configuration.</summary>
+    public void OnIncarnationReported() => _mayRecordIncarnations = protocol.Options.Incarnation != 0;
+
+    public void Tick()
+    {
+        foreach (CatchUpRound round in _catchUpRounds.Values)
+            round.Ticks++;
+    }
+
+    /// <summary>Starts the next automatic configuration change, if one is due.</summary>
+    public void Pump()
+    {
+        Configuration configuration = protocol.Configuration;
+        if (!configuration.IsJoint && configuration.Joining.IsEmpty && _lostDisks.Count == 0 && !_mayRecordIncarnations && !_mayRaiseFormat
+            && !_mayAssignIdentity)
+            return;
+        if (configuration.IsJoint)
+        {
+            // A joint configuration that waits for the caller may last indefinitely, so disks are tracked meanwhile. Trace: joint_readmission.
+            if (configuration.AutoLeave && CanStartChange)
+                LeaveJoint();
+            else if (CanStartChange && !TryReadmit())
+                TryRecordIncarnations();
+            return;
+        }
+        if (!CanStartChange || TryReadmit() || TryRecordIncarnations() || TryRaiseFormat() || TryAssignIdentity())
+            return;
+        foreach (NodeId joining in configuration.Joining)
+        {
+            if (!HasCaughtUp(joining))
+                continue;
+            _catchUpRounds.Remove(joining);
+            MemberChangeKind kind = configuration.IsWitness(joining) ? MemberChangeKind.AddWitness : MemberChangeKind.AddVoter;
+            Change([new MemberChange(kind, joining)], ChangeMode.Automatic);
+            return;
+        }
+    }
+
+    // Readmits a member that lost its disk, under its new disk identity. A voter becomes a joining learner, because it may have lost entries that it
+    // acknowledged (thesis 3.8). A witness rejoins as a witness.
+    private bool TryReadmit()
+    {
+        while (_lostDisks.Count > 0)
+        {
+            (NodeId node, long incarnation) = (_lostDisks.GetKeyAtIndex(0), _lostDisks.GetValueAtIndex(0));
+            _lostDisks.RemoveAt(0);
+            if (protocol.Configuration.Admits(node, incarnation))
+                continue;
+            MutableConfiguration draft = new(protocol.Configuration);
+            draft.Readmit(node, incarnation);
+            if (!draft.HasDataVoter)
+                continue;
+            replicator.Forget(node);
+            Append(draft.ToConfiguration(autoLeave: false));
+            return true;
+        }
+        return false;
+    }
+
+    // Records each member's first disk identity in the configuration, so that a replaced disk can be detected.
+    private bool TryRecordIncarnations()
+    {
+        if (!_mayRecordIncarnations)
+            return false;
+        MutableConfiguration? draft = null;
+        foreach (PeerProgress peer in replicator.Peers)
+        {
+            if (peer.Incarnation == 0 || protocol.Configuration.IncarnationOf(peer.Id) != 0)
+                continue;
+            draft ??= new MutableConfiguration(protocol.Configuration);
+            draft.SetIncarnation(peer.Id, peer.Incarnation);
+        }
+        if (protocol.Configuration.IncarnationOf(protocol.Self) == 0 && protocol.Configuration.IsMember(protocol.Self))
+        {
+            draft ??= new MutableConfiguration(protocol.Configuration);
+            draft.SetIncarnation(protocol.Self, protocol.Options.Incarnation);
+        }
+        _mayRecordIncarnations = false;
+        if (draft is null)
+            return false;
+        Append(draft.ToConfiguration(autoLeave: false));
+        return true;
+    }
+
+    private bool TryRaiseFormat()
+    {
+        bool mayRaise = _mayRaiseFormat && protocol.PeerFormats.FindNewerFormat(ignoreNeverSeen: true) is not null;
+        _mayRaiseFormat = false;
+        return mayRaise && RaiseFormat(ignoreNeverSeen: true).Status == ChangeStatus.Appended;
+    }
+
+    private bool TryAssignIdentity()
+    {
+        Configuration? next = _mayAssignIdentity ? WithIdentity(protocol.Configuration) : null;
+        _mayAssignIdentity = false;
+        return next is not null && Append(next).Status == ChangeStatus.Appended;
+    }
+
+    // Returns the configuration with the group identity added, or null if that is not due. The disk identity of every member that has participated
+    // must be recorded first. A member whose log lacks the group identity can then be recognized by its disk identity.
+    private Configuration? WithIdentity(Configuration configuration)
+    {
+        bool isDue = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
+            && configuration.Format.Library >= ConfigurationCodec.IdentityFormat
+            && Array.TrueForAll(
+                configuration.Members(), member => configuration.IncarnationOf(member) != 0 || protocol.PeerFormats.IsNeverSeenVoter(member));
+        if (!isDue)
+            return null;
+        MutableConfiguration draft = new(configuration);
+        draft.SetIdentity(protocol.Options.GroupIdentity, protocol.Configurations.HasMembershipChanged);
+        return draft.ToConfiguration(autoLeave: false);
+    }
+
+    // Whether a change adds a member that is known not to support the active format. It would acknowledge entries that it cannot read.
+    private bool AddsIncompatibleMember(ReadOnlySpan<MemberChange> changes)
+    {
+        foreach (MemberChange change in changes)
+        {
+            bool isNewMember = change.Kind is not (MemberChangeKind.Remove or MemberChangeKind.Readdress)
+                && !protocol.Configuration.IsMember(change.Node);
+            if (isNewMember && protocol.PeerFormats.FormatsOf(change.Node) is not null && !protocol.PeerFormats.SupportsActiveFormat(change.Node))
+                return true;
+        }
+        return false;
+    }
+
+    // Whether a learner has caught up enough to vote (thesis 4.2.1). Promoting a lagging learner could stall commits. Each round replicates the log
+    // as it was when the round began. If a round takes at most an election timeout, the remaining stall is no longer than an election. Slow disks
+    // extend the allowed time.
+    private bool HasCaughtUp(NodeId joining)
+    {
+        if (replicator.Find(joining) is not { } peer || !protocol.PeerFormats.SupportsActiveFormat(joining))
+            return false;
+        if (!_catchUpRounds.TryGetValue(joining, out CatchUpRound? round))
+        {
+            _catchUpRounds.Add(joining, new CatchUpRound(protocol.Log.LastIndex));
+            return false;
+        }
+        if (peer.Match < round.Target)
+            return false;
+        if (round.Ticks <= protocol.Options.ElectionTicks + protocol.FlushAllowanceTicks(protocol.DiskLatency.CompletedWriteTicks))
+            return true;
+        _catchUpRounds[joining] = new CatchUpRound(protocol.Log.LastIndex);
+        return false;
+    }
+
+    private ChangeResult Append(Configuration next)
+    {
+        LogPosition position = new(protocol.Term, protocol.Log.LastIndex.Next);
+        protocol.Append(new Entry(position, EntryKind.Configuration, ConfigurationCodec.Encode(next)));
+        return new ChangeResult(ChangeStatus.Appended, ChangeError.None, position, protocol.Self);
+    }
+
+    private ChangeResult Refuse(ChangeStatus status, ChangeError error) => new(status, error, default, protocol.Self);
+
+    private sealed class CatchUpRound(LogIndex target)
+    {
+        public LogIndex Target { get; } = target;
+
+        public int Ticks { get; set; }
+    }
+}

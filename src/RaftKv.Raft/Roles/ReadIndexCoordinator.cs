@@ -1,0 +1,98 @@
+using RaftKv.Raft.Messages;
+using RaftKv.Raft.Reads;
+
+namespace RaftKv.Raft.Roles;
+
+/// <summary>
+/// Confirms leadership for reads (thesis 6.4). If a quorum echoes a heartbeat round, no newer leader existed when the round started. Without this
+/// check, a deposed leader could serve stale reads.
+/// </summary>
+internal sealed class ReadIndexCoordinator(Protocol protocol, Replicator replicator, LeadershipTransfer transfer)
+{
+    private readonly LeaderLease _lease = new(protocol);
+    private readonly LeaderReadQueue _reads = new();
+
+    /// <summary>The latest heartbeat round.</summary>
+    public long Round { get; private set; } = 1;
+
+    public ReadStatus Add(LeaderReadRequest read)
+    {
+        if (_reads.Count >= protocol.Options.PendingReadsMax)
+            return ReadStatus.Busy;
+        if (MayServeByLease)
+            Respond(read, protocol.Commit);
+        else
+            _reads.Add(read);
+        return ReadStatus.Waiting;
+    }
+
+    /// <summary>
+    /// Starts a round for the waiting reads, once an entry of this term is committed. Before that, the commit index may miss writes that earlier
+    /// leaders acknowledged (Raft 8).
+    /// </summary>
+    public void Pump()
+    {
+        if (!_reads.CanStartRound || !protocol.HasCommittedInTerm)
+            return;
+        _reads.StartRound(Round + 1, protocol.Commit);
+        StartHeartbeatRound();
+    }
+
+    /// <summary>Sends heartbeats with a new round number.</summary>
+    public void StartHeartbeatRound()
+    {
+        Round++;
+        if (protocol.Options.LeaseReads)
+            _lease.OnRoundSent(Round);
+        replicator.BroadcastHeartbeat(Round);
+        CompleteConfirmedReads();
+    }
+
+    /// <summary>Completes the reads whose round a quorum has confirmed.</summary>
+    public void CompleteConfirmedReads()
+    {
+        if (_reads.Count == 0 && !protocol.Options.LeaseReads)
+            return;
+        long confirmedRound = replicator.ConfirmedRound(Round);
+        if (protocol.Options.LeaseReads)
+            _lease.OnRoundConfirmed(confirmedRound);
+        (List<LeaderReadRequest> served, LogIndex index) = _reads.TakeConfirmed(confirmedRound);
+        foreach (LeaderReadRequest read in served)
+            Respond(read, index);
+    }
+
+    public void DropAll()
+    {
+        foreach (LeaderReadRequest read in _reads.TakeAll())
+        {
+            if (read.From == protocol.Self)
+                protocol.Outbox.Add(new ReadResult(read.RequestNumber, ReadOutcome.Dropped, default));
+        }
+    }
+
+    public bool IsIdle => _reads.Count == 0;
+
+    public void EndLease() => _lease.End();
+
+    public bool MayServeByLease =>
+        protocol.Options is { LeaseReads: true, CheckQuorum: true }
+        && protocol.HasCommittedInTerm
+        && !transfer.MayBeDeposed
+        && _lease.IsHeld;
+
+    private void Respond(LeaderReadRequest read, LogIndex index)
+    {
+        if (read.From == protocol.Self)
+        {
+            protocol.Outbox.Add(new ReadResult(read.RequestNumber, ReadOutcome.Confirmed, index));
+            return;
+        }
+        protocol.Send(new ReadIndexResponse
+        {
+            Header = protocol.HeaderTo(read.From),
+            Session = read.Session,
+            Sequence = read.RequestNumber,
+            Index = index,
+        });
+    }
+}

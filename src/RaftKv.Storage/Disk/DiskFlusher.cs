@@ -1,0 +1,91 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace RaftKv;
+
+/// <summary>Performs all flushes of files and directories. Each method returns zero or the system's error number.</summary>
+/// <remarks>
+/// On Unix, .NET's flush methods ignore <c>fsync</c> errors, so they are banned (eng/BannedSymbols.Common.txt). A flush that a signal interrupted is
+/// repeated, because it has not failed. A failed flush is never retried.
+/// </remarks>
+internal static partial class DiskFlusher
+{
+    private const int Interrupted = 4;
+    private const int InvalidArgument = 22;
+    private const int InappropriateIoctl = 25;
+    private const int NotSupportedDarwin = 45;
+    private const int FullSyncDarwin = 51;
+    private const int CloseOnExecLinux = 0x80000;
+    private const int CloseOnExecDarwin = 0x1000000;
+
+    /// <summary>Flushes a file's data, and at least the metadata that is needed to read it.</summary>
+    public static int FlushFile(SafeFileHandle file) => OperatingSystem.IsLinux() ? RetryOnInterrupt(FDataSync, file) : FlushFully(file);
+
+    /// <summary>Flushes a directory's entries. Not available on Windows.</summary>
+    public static int FlushDirectory(SafeFileHandle directory) => FlushFully(directory);
+
+    /// <summary>
+    /// Flushes a directory by path. It succeeds without a flush on Windows, which journals names, and on network file systems that lack the call.
+    /// </summary>
+    public static int FlushDirectory(string path)
+    {
+        if (OperatingSystem.IsWindows())
+            return 0;
+        using SafeFileHandle? directory = OpenDirectory(path, out int error);
+        if (directory is null)
+            return error;
+        error = FlushDirectory(directory);
+        return error == InvalidArgument ? 0 : error;
+    }
+
+    /// <summary>Opens a directory for flushing. On failure, returns null and the error number. Not available on Windows.</summary>
+    public static SafeFileHandle? OpenDirectory(string path, out int error)
+    {
+        int descriptor;
+        do
+        {
+            descriptor = Open(path, OperatingSystem.IsMacOS() ? CloseOnExecDarwin : CloseOnExecLinux);
+            error = descriptor < 0 ? Marshal.GetLastPInvokeError() : 0;
+        }
+        while (error == Interrupted);
+        return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
+    }
+
+    private static int FlushFully(SafeFileHandle file)
+    {
+        if (OperatingSystem.IsWindows())
+            return FlushFileBuffers(file) != 0 ? 0 : Marshal.GetHRForLastWin32Error();
+        // On macOS, fsync does not flush the device's cache. So use fsync only if the file system does not support F_FULLFSYNC.
+        if (OperatingSystem.IsMacOS()
+            && RetryOnInterrupt(static handle => Control(handle, FullSyncDarwin), file) is not (InvalidArgument or InappropriateIoctl
+                or NotSupportedDarwin) and var error)
+            return error;
+        return RetryOnInterrupt(FSync, file);
+    }
+
+    private static int RetryOnInterrupt(Func<SafeFileHandle, int> flush, SafeFileHandle file)
+    {
+        int error;
+        do
+            error = flush(file) != -1 ? 0 : Marshal.GetLastPInvokeError();
+        while (error == Interrupted);
+        return error;
+    }
+
+    [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
+    private static partial int FDataSync(SafeFileHandle file);
+
+    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
+    private static partial int FSync(SafeFileHandle file);
+
+    // fcntl is variadic, and variadic arguments cannot be passed on every processor. F_FULLFSYNC needs none.
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static partial int Control(SafeFileHandle file, int command);
+
+    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Open(string path, int flags);
+
+    [LibraryImport("kernel32", SetLastError = true)]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.System32)]
+    private static partial int FlushFileBuffers(SafeFileHandle file);
+}

@@ -1,0 +1,78 @@
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
+using System.Text;
+using Microsoft.Win32.SafeHandles;
+
+namespace RaftKv.Storage.Disk;
+
+/// <summary>
+/// Renames a file over an open file, as Unix does, because a backup or another member may be reading the target. <c>MoveFileEx</c>, which .NET uses,
+/// refuses to do that. <c>FILE_RENAME_POSIX_SEMANTICS</c> allows it on NTFS since Windows 10 version 1607 and Windows Server 2016.
+/// </summary>
+internal static partial class WindowsFileRenamer
+{
+    private const uint DeleteAccess = 0x00010000;
+    private const uint SynchronizeAccess = 0x00100000;
+    private const uint ShareAll = 7;
+    private const uint OpenExisting = 3;
+    private const int FileRenameInfoEx = 22;
+    private const uint ReplaceIfExists = 1;
+    private const uint PosixSemantics = 2;
+    private const int InvalidFunction = 1;
+    private const int NotSupported = 50;
+    private const int InvalidParameter = 87;
+
+    // The longest path that needs no extended-length prefix. .NET adds that prefix in the same way.
+    private const int UnprefixedPathLengthMax = 247;
+
+    // Field offsets in FILE_RENAME_INFO, for 64-bit processes.
+    private const int NameLengthOffset = 16;
+    private const int NameOffset = 20;
+
+    /// <summary>Renames a file. Returns false, and does nothing, if the file system does not support POSIX renames.</summary>
+    /// <param name="from">The file, with its full path.</param>
+    /// <param name="to">The new name, with its full path.</param>
+    /// <exception cref="IOException">The system refused.</exception>
+    [SupportedOSPlatform("windows")]
+    public static bool TryReplace(string from, string to)
+    {
+        using SafeFileHandle file = CreateFile(ToExtendedPath(from), DeleteAccess | SynchronizeAccess, ShareAll, 0, OpenExisting, 0, 0);
+        if (file.IsInvalid)
+            throw Failure(Marshal.GetLastPInvokeError());
+        byte[] request = BuildRenameInfo(ToExtendedPath(to));
+        if (SetFileInformation(file, FileRenameInfoEx, request, request.Length) != 0)
+            return true;
+        int error = Marshal.GetLastPInvokeError();
+        return error is InvalidFunction or NotSupported or InvalidParameter ? false : throw Failure(error);
+    }
+
+    internal static string ToExtendedPath(string path)
+    {
+        if (path.Length <= UnprefixedPathLengthMax || path.StartsWith(@"\\?\", StringComparison.Ordinal))
+            return path;
+        return path.StartsWith(@"\\", StringComparison.Ordinal) ? @"\\?\UNC\" + path[2..] : @"\\?\" + path;
+    }
+
+    /// <summary>Builds the FILE_RENAME_INFO structure.</summary>
+    /// <param name="to">The new name, with its full path.</param>
+    internal static byte[] BuildRenameInfo(string to)
+    {
+        int nameBytes = Encoding.Unicode.GetByteCount(to);
+        byte[] request = new byte[NameOffset + nameBytes + sizeof(char) + sizeof(ushort)];
+        BinaryPrimitives.WriteUInt32LittleEndian(request, ReplaceIfExists | PosixSemantics);
+        BinaryPrimitives.WriteInt32LittleEndian(request.AsSpan(NameLengthOffset), nameBytes);
+        Encoding.Unicode.GetBytes(to, request.AsSpan(NameOffset));
+        return request;
+    }
+
+    private static IOException Failure(int error) =>
+        new(Marshal.GetPInvokeErrorMessage(error), unchecked((int)0x80070000) | error);
+
+    [LibraryImport("kernel32", EntryPoint = "CreateFileW", SetLastError = true, StringMarshalling = StringMarshalling.Utf16)]
+    private static partial SafeFileHandle CreateFile(
+        string path, uint access, uint share, nint security, uint disposition, uint flags, nint template);
+
+    [LibraryImport("kernel32", EntryPoint = "SetFileInformationByHandle", SetLastError = true)]
+    private static partial int SetFileInformation(SafeFileHandle file, int kind, byte[] information, int length);
+}

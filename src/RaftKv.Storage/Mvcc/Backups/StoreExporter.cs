@@ -1,0 +1,41 @@
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// The bytes that a backup or a state transfer carries: a dump of a checkpoint, or its file. <see cref="StoreImporter"/> reads both.
+/// </summary>
+/// <param name="backup">The checkpoint, which this instance disposes of.</param>
+/// <param name="isDump">Whether to export a dump. Earlier releases can read only the file.</param>
+internal sealed class StoreExporter(StoreBackup backup, bool isDump) : IDisposable
+{
+    private readonly DumpWriter? _dump = isDump ? backup.OpenDump() : null;
+    private bool _hasEnded;
+
+    public StoreBackup Backup => backup;
+
+    /// <summary>The size in bytes, or null if it is unknown until the end.</summary>
+    public long? Length => _dump is null ? backup.Length : null;
+
+    /// <inheritdoc cref="DumpWriter.Read"/>
+    public int Read(long offset, Span<byte> destination)
+    {
+        ObjectDisposedException.ThrowIf(_hasEnded, this);
+        if (_dump is not null)
+            return _dump.Read(offset, destination);
+        int count = (int)Math.Min(destination.Length, backup.Length - offset);
+        backup.Read(offset, destination[..count]);
+        return count;
+    }
+
+    /// <summary>Verifies the pages that <see cref="Read"/> has copied unchecked. A dump has none.</summary>
+    /// <inheritdoc cref="StoreBackup.FindDefects"/>
+    public IReadOnlyList<string> FindDefects(Action? progress) => _dump is null ? backup.FindDefects(progress) : [];
+
+    public void Dispose()
+    {
+        if (_hasEnded)
+            return;
+        _hasEnded = true;
+        _dump?.Dispose();
+        backup.Dispose();
+    }
+}

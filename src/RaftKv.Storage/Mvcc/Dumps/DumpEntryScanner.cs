@@ -1,0 +1,118 @@
+using System.Buffers;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Reads the entries that a read can still reach, tree by tree and in key order, as <see cref="DumpEntry"/> values.</summary>
+/// <remarks>
+/// A waiting version takes the place of the obsolete one in its leaf, so the trees of waiting versions are left out. From format 3 on, so is whatever
+/// an unfinished compaction has yet to remove.
+/// </remarks>
+internal sealed class DumpEntryScanner(VersionReader versions)
+{
+    private readonly bool _skipsCompacted =
+        versions.Format >= StoreFormat.EmbeddedPreviousVersions && versions.MetaFields[MvccMetaField.SweptRevision] < versions.CompactedRevision;
+
+    private readonly VersionFinder _finder = new(versions);
+    private readonly ArrayBufferWriter<byte> _entries = new();
+    private byte[] _key = [];
+    private byte[] _previousKey = [];
+    private byte[] _userKey = [];
+
+    /// <summary>Where a scan continues: at the first entry of the tree whose key is not below the given key.</summary>
+    public sealed record Position(int Tree, byte[] Key);
+
+    public static Position Start { get; } = new(MvccTreeId.Keys, []);
+
+    /// <summary>Returns the entries for one block, valid until the next call. The last block ends with <see cref="DumpEntry.EndMarker"/>.</summary>
+    /// <param name="from">Where the block begins. The same position always gives the same bytes.</param>
+    /// <param name="next">Where the next block begins, or null after the last block.</param>
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
+    public ReadOnlySpan<byte> Read(Position from, out Position? next)
+    {
+        _entries.ResetWrittenCount();
+        try
+        {
+            next = null;
+            for (int tree = from.Tree; tree <= MvccTreeId.Blobs && next is null; tree++)
+                next = ReadTree(tree, tree == from.Tree ? from.Key : []);
+        }
+        finally
+        {
+            versions.Reader.Unpin();
+        }
+        if (next is null)
+            DumpEntry.Write(_entries, DumpEntry.EndMarker, [], [], 0);
+        return _entries.WrittenSpan;
+    }
+
+    // Returns null if the rest of the tree fits in the block.
+    private Position? ReadTree(int tree, ReadOnlySpan<byte> from)
+    {
+        versions.Reader.Pin();
+        TreeCursor cursor = new(versions.Reader, versions.Trees[tree].Root);
+        BufferedKeyCursor buffered = new(versions);
+        Span<byte> compactedKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        HistoryKeyCodec.WriteSuffix(compactedKey, versions.CompactedRevision, 0);
+        bool skipsStart = _skipsCompacted && tree == MvccTreeId.Revisions && from.IsEmpty;
+        ReadOnlySpan<byte> previous = [];
+        for (bool found = cursor.SeekAtLeast(skipsStart ? compactedKey : from); found; found = cursor.MoveNext())
+        {
+            versions.Reader.Pin();
+            Span<byte> key = ScratchBuffer.Reserve(ref _key, cursor.KeyLength);
+            key = key[..cursor.CopyKey(key)];
+            // Otherwise a defect of the source would be found only by a restore.
+            if (key.SequenceCompareTo(previous) <= 0)
+                throw versions.Reader.File.ReportCorruption(cursor.Entry(out _).Number, $"the keys of tree {tree} are out of order");
+            previous = key;
+            (_key, _previousKey) = (_previousKey, _key);
+            if (_entries.WrittenCount >= CompressedBlockWriter.TargetUncompressedBytes)
+                return new Position(tree, key.ToArray());
+            if (tree == MvccTreeId.Keys && buffered.AdvanceTo(key))
+                AddVersion(tree, key, buffered.Version, isOverflow: false);
+            else if (tree == MvccTreeId.Keys || (tree == MvccTreeId.History && !IsCompacted(key)))
+                AddVersion(tree, key, cursor.Value, cursor.IsOverflow);
+            else if (tree == MvccTreeId.Revisions)
+                AddChange(key, cursor.Value, cursor.IsOverflow);
+            else if (tree != MvccTreeId.History)
+                Add(tree, key, cursor.Value, 0, cursor.IsOverflow);
+        }
+        return null;
+    }
+
+    // Before the compacted revision, a history entry is needed only if it is the version that its key had at that revision.
+    private bool IsCompacted(ReadOnlySpan<byte> historyKey)
+    {
+        (long Revision, int Order) position = HistoryKeyCodec.ReadSuffix(historyKey[^HistoryKeyCodec.SuffixBytes..]);
+        if (!_skipsCompacted || position.Revision >= versions.CompactedRevision)
+            return false;
+        Span<byte> key = ScratchBuffer.Reserve(ref _userKey, historyKey.Length);
+        key = key[..HistoryKeyCodec.ReadKey(historyKey, key)];
+        return !_finder.TryFind(key, (versions.CompactedRevision, int.MaxValue), out VersionRecord retained) || retained.IsDeletion
+            || retained.Position != position;
+    }
+
+    // A chain anchor has an empty cell.
+    private void AddVersion(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, bool isOverflow) =>
+        Add(tree, key, cell, cell.IsEmpty ? 0 : cell.Length - VersionRecord.ValueOf(cell).Length, isOverflow);
+
+    private void AddChange(ReadOnlySpan<byte> position, ReadOnlySpan<byte> cell, bool isOverflow)
+    {
+        RevisionEntry change = RevisionEntry.Parse(cell, isOverflow);
+        long compactedRevision = versions.CompactedRevision;
+        if (!change.UsesEmbeddingFormat)
+            Add(MvccTreeId.Revisions, position, cell, 1, isOverflow);
+        else if (!change.HasPreviousVersion
+            || (HistoryKeyCodec.ReadSuffix(position).Revision == compactedRevision && change.PreviousVersion.ModRevision < compactedRevision))
+            DumpEntry.Write(_entries, MvccTreeId.Revisions, position, cell[..^change.PreviousVersionBytes.Length], 0);
+        else
+            Add(MvccTreeId.Revisions, position, cell, cell.Length - VersionRecord.ValueOf(change.PreviousVersionBytes).Length, isOverflow);
+    }
+
+    private void Add(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> cell, int headLength, bool isOverflow)
+    {
+        ReadOnlySpan<byte> stored = cell[headLength..];
+        Span<byte> value = DumpEntry.Write(_entries, tree, key, cell[..headLength], TreeValueReader.Length(stored, isOverflow));
+        TreeValueReader.Copy(versions.Reader, versions.Trees, stored, isOverflow, value);
+    }
+}

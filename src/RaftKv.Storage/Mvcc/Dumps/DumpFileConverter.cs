@@ -1,0 +1,93 @@
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Converts a dump that lies in a file to a store. This lets a backup be used wherever a store's file is expected.</summary>
+internal static class DumpFileConverter
+{
+    private const int ReadBufferBytes = 256 << 10;
+
+    public static bool IsDump(IStorageDirectory directory, string name)
+    {
+        if (!directory.Exists(name))
+            return false;
+        using IStorageFile file = directory.Open(name);
+        Span<byte> magic = stackalloc byte[DumpHeader.Magic.Length];
+        if (file.Length < magic.Length)
+            return false;
+        try
+        {
+            file.ReadExactly(0, magic);
+        }
+        catch (StorageException unreadable) when (unreadable is StorageCorruptException or StorageIoException)
+        {
+            // The caller treats the file as a store, and reports or survives the loss of its first meta page.
+            return false;
+        }
+        return magic.SequenceEqual(DumpHeader.Magic);
+    }
+
+    /// <summary>If a file is a dump, atomically and durably replaces it with its store.</summary>
+    /// <exception cref="StorageCorruptException">The dump is damaged. It is unchanged.</exception>
+    public static void ConvertToStoreInPlace(IStorageDirectory directory, string name)
+    {
+        if (!IsDump(directory, name))
+            return;
+        string temporary = name + ".new";
+        using (IStorageFile dump = directory.Open(name))
+            ConvertToStore(dump, directory, temporary, onDamage: null);
+        TemporaryFile.Commit(directory, temporary, name, overwrite: true);
+    }
+
+    /// <summary>Writes the store of a dump to a new file.</summary>
+    /// <param name="dump">The dump.</param>
+    /// <param name="directory">The directory for the new file.</param>
+    /// <param name="name">The new file's name.</param>
+    /// <param name="onDamage">
+    /// Receives each damage and the tree of the last entry before it. The damaged blocks are then left out. If null, damage is an error.
+    /// </param>
+    /// <exception cref="StorageCorruptException">The dump's header is damaged, or any block is and <paramref name="onDamage"/> is null.</exception>
+    public static void ConvertToStore(IStorageFile dump, IStorageDirectory directory, string name, Action<StorageCorruptException, int>? onDamage)
+    {
+        using DumpLoader loader = new(directory, name, dump.Name);
+        byte[] buffer = new byte[ReadBufferBytes];
+        for (long? from = DumpHeader.Magic.Length; from is { } offset;)
+        {
+            try
+            {
+                for (; offset < dump.Length; offset += ReadBufferBytes)
+                    loader.Write(Read(dump, offset, buffer));
+                loader.RequireEnd();
+                from = null;
+            }
+            catch (StorageCorruptException damage) when (onDamage is not null && loader.CurrentTree is { } tree)
+            {
+                onDamage(damage, tree);
+                from = FindBlock(dump, damage.Offset + 1, buffer);
+                loader.SkipTo(from ?? dump.Length);
+            }
+        }
+        loader.Complete();
+    }
+
+    private static long? FindBlock(IStorageFile dump, long from, byte[] buffer)
+    {
+        for (long offset = from; offset < dump.Length; offset += ReadBufferBytes - CompressedBlockWriter.HeaderBytes)
+        {
+            ReadOnlySpan<byte> bytes = Read(dump, offset, buffer);
+            for (int at = 0; at <= bytes.Length - CompressedBlockWriter.HeaderBytes; at++)
+            {
+                if (CompressedBlockReader.IsHeader(bytes[at..], offset + at))
+                    return offset + at;
+            }
+        }
+        return null;
+    }
+
+    private static ReadOnlySpan<byte> Read(IStorageFile dump, long offset, byte[] buffer)
+    {
+        Span<byte> bytes = buffer.AsSpan(0, (int)Math.Min(buffer.Length, dump.Length - offset));
+        dump.ReadExactly(offset, bytes);
+        return bytes;
+    }
+}

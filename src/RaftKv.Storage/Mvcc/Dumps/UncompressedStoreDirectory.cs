@@ -1,0 +1,56 @@
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Gives read-only tools a directory with a store's file. If they were given a dump, its store is written to a temporary folder.</summary>
+internal sealed class UncompressedStoreDirectory : IDisposable
+{
+    private readonly DirectoryInfo? _temporary;
+
+    private UncompressedStoreDirectory(IStorageDirectory files, DirectoryInfo? temporary) => (Files, _temporary) = (files, temporary);
+
+    public IStorageDirectory Files { get; }
+
+    /// <param name="directory">The directory whose <c>store.db</c> is a store or a dump. It is not changed.</param>
+    /// <param name="onDamage">See <see cref="DumpFileConverter.ConvertToStore"/>.</param>
+    public static UncompressedStoreDirectory Open(IStorageDirectory directory, Action<StorageCorruptException, int>? onDamage)
+    {
+        if (!DumpFileConverter.IsDump(directory, MvccStore.FileName))
+            return new UncompressedStoreDirectory(directory, null);
+        DirectoryInfo temporary = CreateFolder();
+        UncompressedStoreDirectory expanded = new(OsDirectory.Open(temporary.FullName), temporary);
+        try
+        {
+            using IStorageFile dump = directory.Open(MvccStore.FileName);
+            DumpFileConverter.ConvertToStore(dump, expanded.Files, MvccStore.FileName, onDamage);
+            return expanded;
+        }
+        catch
+        {
+            expanded.Dispose();
+            throw;
+        }
+    }
+
+    public void Dispose()
+    {
+        if (_temporary is null)
+            return;
+        Files.Dispose();
+        RetryingFileOperations.DeleteDirectory(_temporary.FullName);
+    }
+
+    private static DirectoryInfo CreateFolder()
+    {
+        try
+        {
+            return Directory.CreateTempSubdirectory("raftkv-backup-");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new StorageIoException(
+                $"Cannot create a temporary folder in {Path.GetTempPath()} to decompress the backup: {e.Message.TrimEnd('.')}. Set the environment "
+                + $"variable {(OperatingSystem.IsWindows() ? "TMP" : "TMPDIR")} to a writable folder with room for the store.", e);
+        }
+    }
+}

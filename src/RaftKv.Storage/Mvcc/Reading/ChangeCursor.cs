@@ -1,0 +1,159 @@
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Iterates over a view's changes in revision order, each with the version that it created.</summary>
+/// <remarks>
+/// A version is stored with the later change that replaced it. The scan therefore reads ahead, and gives each replaced version to the change that
+/// created it. Only each key's last change in that window needs a lookup.
+/// </remarks>
+internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange = null)
+{
+    // The initial read-ahead is small, because most scans end after a few changes.
+    private const int ReadAheadMin = 8;
+    private const int ReadAheadMax = 128;
+    private const int None = -1;
+
+    private readonly TreeCursor _revisions = new(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
+    private readonly VersionFinder _finder = new(versions);
+    private Change[] _changes = [];
+    private int[] _lastOfBucket = [];      // for each hash bucket, the last change with a key in it
+    private byte[] _bytes = [];
+    private byte[] _key = [];
+    private int _length;
+    private int _count;
+    private int _index;
+    private bool _hasMore;
+
+    // The location of bytes that were copied from a page into the buffer. A length of 0 means none.
+    private readonly record struct BufferSlice(int Start, int Length, bool IsOverflow);
+
+    private record struct Change(
+        long Revision, int SubRevision, ChangeKind Kind, BufferSlice Key, BufferSlice Version, BufferSlice PreviousVersion, bool IsNewest,
+        int PreviousInBucket);
+
+    public long Revision => _changes[_index].Revision;
+
+    public int SubRevision => _changes[_index].SubRevision;
+
+    public ChangeKind Kind => _changes[_index].Kind;
+
+    public ReadOnlySpan<byte> Key => Bytes(_changes[_index].Key);
+
+    /// <summary>Whether the key is in the wanted range. For other keys, only the change's revision, order, kind and key are available.</summary>
+    public bool IsInRange => RangeContains(Key);
+
+    /// <summary>Whether the change created its key's newest version in this view.</summary>
+    public bool IsNewest => _changes[_index].IsNewest;
+
+    /// <summary>The version or tombstone that the change created. It is valid until the scan moves.</summary>
+    public VersionRecord Version => Kind == ChangeKind.Delete
+        ? new VersionRecord { ModRevision = Revision, SubRevision = SubRevision }
+        : ParseRecord(_changes[_index].Version);
+
+    /// <summary>Moves to the first change at or after a revision and order.</summary>
+    public bool SeekAtLeast(long revision, int subRevision)
+    {
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        HistoryKeyCodec.WriteSuffix(position, revision, subRevision);
+        _hasMore = _revisions.SeekAtLeast(position);
+        return ReadAhead();
+    }
+
+    public bool MoveNext() => ++_index < _count || ReadAhead();
+
+    /// <summary>Gets the key's version before the current change's revision. Returns false if there was none.</summary>
+    public bool TryGetPrevious(out VersionRecord previous)
+    {
+        Change change = _changes[_index];
+        previous = change.PreviousVersion.Length > 0 ? ParseRecord(change.PreviousVersion) : default;
+        // A revision may change a key several times.
+        if (change.PreviousVersion.Length > 0 && previous.ModRevision < change.Revision)
+            return true;
+        return _finder.TryFind(Key, (change.Revision - 1, int.MaxValue), out previous) && !previous.IsDeletion;
+    }
+
+    private bool RangeContains(ReadOnlySpan<byte> key) => keyRange is null || keyRange.Value.Contains(key);
+
+    private ReadOnlySpan<byte> Bytes(BufferSlice slice) => _bytes.AsSpan(slice.Start, slice.Length);
+
+    private VersionRecord ParseRecord(BufferSlice slice) => VersionRecord.Parse(Bytes(slice), slice.IsOverflow);
+
+    private bool ReadAhead()
+    {
+        _index = _count = _length = 0;
+        if (_changes.Length < ReadAheadMax)
+        {
+            _changes = new Change[Math.Max(ReadAheadMin, 4 * _changes.Length)];
+            _lastOfBucket = new int[_changes.Length];
+        }
+        _lastOfBucket.AsSpan().Fill(None);
+        for (; _hasMore && _count < _changes.Length; _hasMore = _revisions.MoveNext())
+        {
+            versions.Reader.Pin();
+            Add();
+        }
+        for (int i = 0; i < _count; i++)
+            ResolveVersion(ref _changes[i]);
+        return _count > 0;
+    }
+
+    private void Add()
+    {
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        _revisions.CopyKey(position);
+        (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
+        RevisionEntry entry = RevisionEntry.Of(_revisions);
+        ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
+        BufferSlice replaced = default;
+        int previousIndex = None;
+        if (RangeContains(key))
+        {
+            replaced = entry.HasPreviousVersion ? Copy(entry.PreviousVersionBytes, entry.IsPreviousValueOverflow) : default;
+            previousIndex = LinkIntoBucket(key);
+            AssignVersionToEarlierChange(key, previousIndex, replaced);
+        }
+        _changes[_count++] = new Change(revision, subRevision, entry.Kind, Copy(key, false), default, replaced, false, previousIndex);
+    }
+
+    // Links the new change at the head of its hash bucket, and returns the previous head.
+    private int LinkIntoBucket(ReadOnlySpan<byte> key)
+    {
+        ref int last = ref _lastOfBucket[Crc32C.Compute(0, key) % (uint)_lastOfBucket.Length];
+        int previousIndex = last;
+        last = _count;
+        return previousIndex;
+    }
+
+    private void AssignVersionToEarlierChange(ReadOnlySpan<byte> key, int previousIndex, BufferSlice replaced)
+    {
+        if (replaced.Length == 0)
+            return;
+        while (previousIndex != None && !Bytes(_changes[previousIndex].Key).SequenceEqual(key))
+            previousIndex = _changes[previousIndex].PreviousInBucket;
+        if (previousIndex != None && ParseRecord(replaced).Position == (_changes[previousIndex].Revision, _changes[previousIndex].SubRevision))
+            _changes[previousIndex].Version = replaced;
+    }
+
+    private void ResolveVersion(ref Change change)
+    {
+        if (change.Kind == ChangeKind.Delete || change.Version.Length > 0 || !RangeContains(Bytes(change.Key)))
+            return;
+        versions.Reader.Pin();
+        (long, int) position = (change.Revision, change.SubRevision);
+        change.IsNewest = versions.TryGetNewest(Bytes(change.Key), out VersionRecord found) && found.Position == position;
+        if (!change.IsNewest)
+            Invariant.Check(_finder.TryFind(Bytes(change.Key), position, out found) && found.Position == position);
+        ScratchBuffer.Reserve(ref _key, VersionRecord.HeaderBytesMax + found.Value.Length);
+        change.Version = Copy(_key.AsSpan(0, found.Write(_key)), found.IsOverflow);
+    }
+
+    private BufferSlice Copy(ReadOnlySpan<byte> bytes, bool isOverflow)
+    {
+        if (_length + bytes.Length > _bytes.Length)
+            Array.Resize(ref _bytes, Math.Max(_length + bytes.Length, 2 * _bytes.Length));
+        bytes.CopyTo(_bytes.AsSpan(_length));
+        _length += bytes.Length;
+        return new BufferSlice(_length - bytes.Length, bytes.Length, isOverflow);
+    }
+}

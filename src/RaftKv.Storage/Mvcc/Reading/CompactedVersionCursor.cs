@@ -1,0 +1,68 @@
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Iterates in revision order over the compacted versions that were still current at a given revision.</summary>
+/// <remarks>
+/// No tree has the compacted versions in revision order, so they are sorted in parts, with one pass over the keys for each part. Long values are not
+/// kept during the sort, and are looked up again afterwards.
+/// </remarks>
+internal sealed class CompactedVersionCursor(VersionReader versions, long liveAtRevision, long sortBytesMax)
+{
+    private readonly VersionFinder _finder = new(versions);
+    private readonly BoundedVersionSorter _sorter = new(sortBytesMax);
+    private BoundedVersionSorter.Entry _current;
+    private int _nextIndex;
+    private bool _hasMoreParts = versions.CompactedRevision > 0;
+    private byte[] _scratch = [];
+
+    public ReadOnlySpan<byte> Key => _sorter.KeyOf(_current);
+
+    /// <summary>Moves to the next version. The caller must have pinned the reader.</summary>
+    public bool MoveNext()
+    {
+        if (_nextIndex == _sorter.Entries.Length && _hasMoreParts)
+            SortNextPart();
+        if (_nextIndex == _sorter.Entries.Length)
+            return false;
+        _current = _sorter.Entries[_nextIndex++];
+        return true;
+    }
+
+    public VersionRecord ReadRecord()
+    {
+        if (_current.VersionLength > 0)
+            return VersionRecord.Parse(_sorter.VersionOf(_current), _current.IsOverflow);
+        versions.Reader.Pin();
+        Invariant.Check(_finder.TryFind(Key, _current.Position, out VersionRecord found) && found.Position == _current.Position);
+        return found;
+    }
+
+    /// <summary>Copies the next version, which is valid until the next call. No page stays pinned, so the caller may wait between calls.</summary>
+    public bool TryCopyNext(out StoredVersion version)
+    {
+        versions.Reader.Pin();
+        try
+        {
+            bool found = MoveNext();
+            version = found ? versions.Copy(Key, ReadRecord(), ref _scratch) : default;
+            return found;
+        }
+        finally
+        {
+            versions.Reader.Unpin();
+        }
+    }
+
+    private void SortNextPart()
+    {
+        long compacted = versions.CompactedRevision;
+        _sorter.Clear();
+        for (VersionCursor scan = versions.Scan(new KeyInterval(default, new byte[1]), liveAtRevision); scan.MoveNext();)
+        {
+            VersionRecord record = scan.Record;
+            if (record.Position.CompareTo(_current.Position) > 0 && record.ModRevision <= compacted)
+                _sorter.Add(scan.Key, record);
+        }
+        _sorter.Sort();
+        (_nextIndex, _hasMoreParts) = (0, _sorter.HasDropped);
+    }
+}

@@ -1,0 +1,108 @@
+using System.Buffers.Binary;
+using System.Numerics;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>etcd's HashKV: CRC-32C over "key" and the records of the history in order, as etcd would store them.</summary>
+/// <remarks>Records are checksummed in storage order, because looking them up in revision order would read a page for each.</remarks>
+internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBytesMax)
+{
+    private const int EtcdKeyBytesMax = 18;
+    private const int RecordsMin = 16;
+    private const int RecordsMax = 8 << 20;
+
+    // A checksum entry has 24 bytes, and the growing list leaves the same amount as garbage.
+    private const int BytesPerRecord = 48;
+
+    private readonly OrderedChecksumCombiner _combiner = new(
+        1L << BitOperations.Log2((ulong)Math.Clamp(memoryBytesMax / BytesPerRecord, RecordsMin, RecordsMax)));
+    private readonly byte[] _etcdKey = new byte[EtcdKeyBytesMax];
+    private byte[] _etcdValue = new byte[4096];
+
+    /// <summary>The values to exclude from the hash.</summary>
+    public TransientValueMatcher? TransientMatcher { get; init; }
+
+    public RevisionStatus TryCompute(long revision, out uint hash)
+    {
+        hash = 0;
+        long lastRevision = revision <= 0 ? versions.Revision : revision;
+        RevisionStatus status = versions.StatusOf(lastRevision);
+        if (status != RevisionStatus.Ok)
+            return status;
+        // Of the compacted versions, hash those that were still current at the requested revision. If no key existed then, etcd hashes what its
+        // compaction left. Do the same, whether or not the sweep has run here.
+        bool hasAnyKey = versions.Scan(new KeyInterval(default, new byte[1]), lastRevision).MoveNext();
+        hash = Crc32C.Compute("key"u8);
+        do
+            new UnsortedVersionWalker(versions).Walk(hasAnyKey ? lastRevision : versions.CompactedRevision, lastRevision, Add);
+        while (_combiner.Append(ref hash));
+        return RevisionStatus.Ok;
+    }
+
+    private void Add(ReadOnlySpan<byte> key, in VersionRecord version)
+    {
+        // Skip records outside this pass, so that each value is read about once instead of in every pass.
+        if (!_combiner.IsInPass(version.Position))
+            return;
+        BinaryPrimitives.WriteInt64BigEndian(_etcdKey, version.ModRevision);
+        _etcdKey[8] = (byte)'_';
+        BinaryPrimitives.WriteInt64BigEndian(_etcdKey.AsSpan(9), version.SubRevision);
+        _etcdKey[17] = (byte)'t';
+        ReadOnlySpan<byte> etcdKey = _etcdKey.AsSpan(0, version.IsDeletion ? 18 : 17);
+        int length = 0;
+        if (version.IsDeletion)
+            PutBytes(ref length, 1, key);
+        else
+            PutVersion(ref length, key, version);
+        _combiner.Add(version.Position, etcdKey.Length + length, Crc32C.Compute(Crc32C.Compute(etcdKey), _etcdValue.AsSpan(0, length)));
+    }
+
+    private void PutVersion(ref int length, ReadOnlySpan<byte> key, in VersionRecord record)
+    {
+        PutBytes(ref length, 1, key);
+        PutNumber(ref length, 2, record.CreateRevision);
+        PutNumber(ref length, 3, record.ModRevision);
+        PutNumber(ref length, 4, record.Version);
+        int valueLength = checked((int)record.ValueLength);
+        if (valueLength > 0)
+        {
+            int start = length;
+            Reserve(length + valueLength + 16);
+            _etcdValue[length++] = 5 << 3 | 2;
+            PutVarint(ref length, (ulong)valueLength);
+            Span<byte> value = _etcdValue.AsSpan(length, valueLength);
+            record.CopyValue(versions.Reader, versions.Trees, value);
+            length = TransientMatcher?.Match(key, value) == true ? start : length + valueLength;
+        }
+        PutNumber(ref length, 6, record.Lease);
+    }
+
+    private void PutBytes(ref int length, int field, ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.IsEmpty)
+            return;
+        Reserve(length + bytes.Length + 16);
+        _etcdValue[length++] = (byte)(field << 3 | 2);
+        PutVarint(ref length, (ulong)bytes.Length);
+        bytes.CopyTo(_etcdValue.AsSpan(length));
+        length += bytes.Length;
+    }
+
+    private void PutNumber(ref int length, int field, long number)
+    {
+        if (number == 0)
+            return;
+        Reserve(length + 16);
+        _etcdValue[length++] = (byte)(field << 3);
+        PutVarint(ref length, (ulong)number);
+    }
+
+    private void PutVarint(ref int length, ulong number) => length += Varints.Write(_etcdValue.AsSpan(length), number);
+
+    private void Reserve(int bytes)
+    {
+        if (_etcdValue.Length < bytes)
+            Array.Resize(ref _etcdValue, Math.Max(bytes, 2 * _etcdValue.Length));
+    }
+}

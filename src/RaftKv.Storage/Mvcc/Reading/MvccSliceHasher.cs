@@ -1,0 +1,144 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// Computes the SHA-256 of a slice of a store. Slices cover the newest versions in key order, and then the history after the compacted revision in
+/// revision order. Stores with the same history have the same hashes, regardless of page layout and sweep progress.
+/// </summary>
+/// <remarks>
+/// A slice's start position is empty for the first slice. Otherwise it is one byte for the part (1 keys, 2 history), followed by the key, or by the
+/// revision and order in big endian. Lengths and numbers are hashed as 8 bytes, little endian.
+/// </remarks>
+internal sealed class MvccSliceHasher : IDisposable
+{
+    private const byte KeysPart = 1;
+    private const byte HistoryPart = 2;
+
+    // The overhead per entry that counts toward the slice's size.
+    private const int EntryOverheadBytes = 64;
+
+    // The size of the input buffer. Most inputs are numbers, and a hash call for each would cost more than the hashing.
+    private const int BufferBytes = 4096;
+
+    private readonly VersionReader _versions;
+    private readonly long _bytesMax;
+    private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+    private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(BufferBytes);
+    private int _bufferedBytes;
+    private byte[] _value = [];
+    private long _bytesLeft;
+
+    public MvccSliceHasher(VersionReader versions, long bytesMax) => (_versions, _bytesMax) = (versions, bytesMax);
+
+    /// <summary>Hashes one slice.</summary>
+    /// <param name="from">The slice's start. An empty or unrecognized value means the start of the store.</param>
+    /// <param name="next">The start of the next slice, or empty after the last slice.</param>
+    public byte[] Compute(ReadOnlySpan<byte> from, out byte[] next)
+    {
+        Append(_versions.Revision);
+        Append(_versions.CompactedRevision);
+        AppendBytes(from);
+        _bytesLeft = Math.Max(1, _bytesMax);
+        bool isHistory = from.Length == 1 + HistoryKeyCodec.SuffixBytes && from[0] == HistoryPart;
+        ReadOnlySpan<byte> key = from.Length > 0 && from[0] == KeysPart ? from[1..] : default;
+        byte[]? nextKey = isHistory ? null : HashKeys(key);
+        next = nextKey ?? HashHistory(isHistory ? from[1..] : default) ?? [];
+        AppendBytes(next);
+        FlushBuffer();
+        return _hash.GetHashAndReset();
+    }
+
+    public void Dispose() => _hash.Dispose();
+
+    // Hashes keys. Returns the start of the next slice, or null after the last key.
+    private byte[]? HashKeys(ReadOnlySpan<byte> from)
+    {
+        VersionCursor newest = _versions.Scan(new KeyInterval(from.ToArray(), new byte[1]), _versions.Revision);
+        while (newest.MoveNext())
+        {
+            _versions.Reader.Pin();
+            if (_bytesLeft <= 0)
+                return [KeysPart, .. newest.Key];
+            AppendBytes(newest.Key);
+            AppendVersion(newest.Record);
+        }
+        return null;
+    }
+
+    // Hashes changes. Returns the start of the next slice, or null after the last change. It skips compacted changes, because each member removes
+    // them at its own pace.
+    private byte[]? HashHistory(ReadOnlySpan<byte> from)
+    {
+        (long Revision, int Order) position = (_versions.CompactedRevision + 1, 0);
+        if (!from.IsEmpty && HistoryKeyCodec.ReadSuffix(from).CompareTo(position) > 0)
+            position = HistoryKeyCodec.ReadSuffix(from);
+        var changes = new ChangeCursor(_versions);
+        for (bool found = changes.SeekAtLeast(position.Revision, position.Order); found; found = changes.MoveNext())
+        {
+            if (_bytesLeft <= 0)
+            {
+                var next = new byte[1 + HistoryKeyCodec.SuffixBytes];
+                next[0] = HistoryPart;
+                HistoryKeyCodec.WriteSuffix(next.AsSpan(1), changes.Revision, changes.SubRevision);
+                return next;
+            }
+            Append(changes.Revision);
+            Append(changes.SubRevision);
+            Append((long)changes.Kind);
+            AppendBytes(changes.Key);
+            // The newest version is among the keys, and was hashed there.
+            if (!changes.IsNewest)
+                AppendVersion(changes.Version);
+        }
+        return null;
+    }
+
+    private void AppendVersion(in VersionRecord record)
+    {
+        Append(record.ModRevision);
+        Append(record.SubRevision);
+        Append(record.CreateRevision);
+        Append(record.Version);
+        Append(record.Lease);
+        if (!record.IsOverflow)
+        {
+            AppendBytes(record.Value);
+            return;
+        }
+        int length = checked((int)record.ValueLength);
+        ScratchBuffer.Reserve(ref _value, length);
+        record.CopyValue(_versions.Reader, _versions.Trees, _value.AsSpan(0, length));
+        AppendBytes(_value.AsSpan(0, length));
+    }
+
+    private void AppendBytes(ReadOnlySpan<byte> bytes)
+    {
+        Append(bytes.Length);
+        _bytesLeft -= bytes.Length + EntryOverheadBytes / 2;
+        if (bytes.Length > BufferBytes - _bufferedBytes)
+            FlushBuffer();
+        if (bytes.Length > BufferBytes)
+        {
+            _hash.AppendData(bytes);
+            return;
+        }
+        bytes.CopyTo(_buffer.AsSpan(_bufferedBytes));
+        _bufferedBytes += bytes.Length;
+    }
+
+    private void Append(long number)
+    {
+        if (_bufferedBytes > BufferBytes - sizeof(long))
+            FlushBuffer();
+        BinaryPrimitives.WriteInt64LittleEndian(_buffer.AsSpan(_bufferedBytes), number);
+        _bufferedBytes += sizeof(long);
+    }
+
+    private void FlushBuffer()
+    {
+        _hash.AppendData(_buffer, 0, _bufferedBytes);
+        _bufferedBytes = 0;
+    }
+}

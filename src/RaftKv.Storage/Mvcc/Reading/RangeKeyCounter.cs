@@ -1,0 +1,66 @@
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Counts the keys that a range had at a revision.</summary>
+/// <remarks>
+/// Branch pages store key counts, so the current count takes two descents. A past count is derived from it and the later changes, unless scanning the
+/// keys is cheaper. Kubernetes requests this count with every page of a list.
+/// </remarks>
+internal static class RangeKeyCounter
+{
+    public static long CountAtRevision(VersionReader versions, KeyInterval interval, long revision)
+    {
+        long currentCount = CountNewest(versions, interval);
+        if (revision >= versions.Revision)
+            return currentCount;
+        Span<byte> nextRevisionKey = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        HistoryKeyCodec.WriteSuffix(nextRevisionKey, revision + 1, 0);
+        TreeRoot changes = versions.Trees[MvccTreeId.Revisions];
+        return changes.Count - TreeReader.Rank(versions.Reader, changes.Root, nextRevisionKey) <= currentCount
+            ? currentCount - NetKeysAddedSince(versions, interval, nextRevisionKey)
+            : versions.Scan(interval, revision).CountRemaining();
+    }
+
+    private static long CountNewest(VersionReader versions, KeyInterval interval)
+    {
+        if (interval.IsSingleKey)
+            return versions.TryGetNewest(interval.Start.Span, out _) ? 1 : 0;
+        TreeRoot keys = versions.Trees[MvccTreeId.Keys];
+        long end = interval.IsUnbounded ? keys.Count : TreeReader.Rank(versions.Reader, keys.Root, interval.End);
+        return Math.Max(0, end - TreeReader.Rank(versions.Reader, keys.Root, interval.Start.Span));
+    }
+
+    // Returns the keys created minus the keys deleted, from a change onward.
+    private static long NetKeysAddedSince(VersionReader versions, KeyInterval interval, ReadOnlySpan<byte> from)
+    {
+        var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
+        var finder = new VersionFinder(versions);
+        byte[] buffer = [];
+        long netKeysAdded = 0;
+        for (bool more = changes.SeekAtLeast(from); more; more = changes.MoveNext())
+        {
+            versions.Reader.Pin();
+            RevisionEntry change = RevisionEntry.Of(changes);
+            ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref buffer);
+            if (!interval.Contains(key))
+                continue;
+            if (change.Kind == ChangeKind.Delete)
+                netKeysAdded--;
+            else if (change.UsesEmbeddingFormat ? !change.HasPreviousVersion : !ExistedBefore(finder, changes, key))
+                netKeysAdded++;
+        }
+        return netKeysAdded;
+    }
+
+    // Whether the key existed just before the cursor's change.
+    private static bool ExistedBefore(VersionFinder finder, TreeCursor changes, ReadOnlySpan<byte> key)
+    {
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        changes.CopyKey(position);
+        (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
+        return finder.TryFind(key, subRevision > 0 ? (revision, subRevision - 1) : (revision - 1, int.MaxValue), out VersionRecord before)
+            && !before.IsDeletion;
+    }
+}

@@ -1,0 +1,89 @@
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Reads a range that is sorted by something other than ascending key. Ties stay in key order.</summary>
+/// <remarks>
+/// Memory use depends on the result, not on the range. Pairs beyond the limit are discarded during the scan. Only a bounded amount of values is kept,
+/// and the others are read again when needed.
+/// </remarks>
+internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query, long revision)
+{
+    // The minimum number of pairs beyond the limit before they are sorted and discarded during the scan.
+    private const int ExcessItemsMin = 64;
+    private const long BufferedValueBytesMax = 16 << 20;
+
+    private readonly long _limit = query.Limit > 0 ? query.Limit : long.MaxValue;
+    private readonly long _bytesMax = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
+
+    public RangeResult Collect(KeyInterval interval)
+    {
+        VersionCursor scan = versions.Scan(interval, revision);
+        long valueBytesMax = query.KeysOnly && query.Target != RangeTarget.Value ? 0 : Math.Min(BufferedValueBytesMax, _bytesMax);
+        var items = new List<KeyValue>();
+        (long count, long keyBytes, long valueBytes) = (0, 0, 0);
+        while (scan.MoveNext())
+        {
+            count++;
+            VersionRecord record = scan.Record;
+            if (!query.PassesFilter(record.ModRevision, record.CreateRevision))
+                continue;
+            items.Add(versions.Materialize(scan.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
+            keyBytes += KeyBytes(items[^1]);
+            valueBytes += items[^1].Value.Length;
+            // Keep one pair beyond the limit, to detect that there are more.
+            if ((items.Count - ExcessItemsMin) / 2 > _limit)
+            {
+                items = SortAndTake(items, _limit + 1);
+                (keyBytes, valueBytes) = (items.Sum(KeyBytes), items.Sum(item => (long)item.Value.Length));
+            }
+            if ((keyBytes - (ExcessItemsMin * MvccStore.KeyBytesMax)) / 2 > _bytesMax)
+                return TruncatedResult(RangeKeyCounter.CountAtRevision(versions, interval, revision));
+        }
+        List<KeyValue> topItems = SortAndTake(items, _limit);
+        if (topItems.Sum(item => KeyBytes(item) + (query.KeysOnly ? 0 : item.ValueLength)) > _bytesMax)
+            return TruncatedResult(count);
+        return new RangeResult(
+            RevisionStatus.Ok, topItems.ConvertAll<KeyValue>(query.KeysOnly ? WithoutValue : WithValue), count, items.Count > _limit);
+    }
+
+    private static RangeResult TruncatedResult(long count) => new(RevisionStatus.Ok, [], count, more: true) { IsCut = true };
+
+    private static long KeyBytes(KeyValue item) => RangeResult.PairBytes + item.Key.Length;
+
+    private List<KeyValue> SortAndTake(List<KeyValue> items, long countMax)
+    {
+        int sign = query.Order == RangeOrder.Descending ? -1 : 1;
+        Comparer<KeyValue> comparer = Comparer<KeyValue>.Create((left, right) => sign * Compare(left, right));
+        try
+        {
+            return [.. items.Order(comparer).Take((int)Math.Min(items.Count, countMax))];
+        }
+        catch (InvalidOperationException wrapped) when (wrapped.InnerException is StorageException unreadable)
+        {
+            // Rethrow the original error, which the sort wrapped because it came from the comparer.
+            throw unreadable;
+        }
+    }
+
+    private int Compare(KeyValue left, KeyValue right) => query.Target switch
+    {
+        RangeTarget.Version => left.Version.CompareTo(right.Version),
+        RangeTarget.CreateRevision => left.CreateRevision.CompareTo(right.CreateRevision),
+        RangeTarget.ModRevision => left.ModRevision.CompareTo(right.ModRevision),
+        RangeTarget.Value => WithValue(left).Value.Span.SequenceCompareTo(WithValue(right).Value.Span),
+        _ => left.Key.Span.SequenceCompareTo(right.Key.Span),
+    };
+
+    private KeyValue WithValue(KeyValue item)
+    {
+        if (item.Value.Length == item.ValueLength)
+            return item;
+        versions.Reader.Pin();
+        VersionCursor scan = versions.Scan(new KeyInterval(item.Key, default), revision);
+        Invariant.Check(scan.MoveNext());
+        return versions.Materialize(scan.Key, scan.Record, keysOnly: false);
+    }
+
+    private static KeyValue WithoutValue(KeyValue item) => item.Value.IsEmpty
+        ? item
+        : new(item.Key.ToArray(), default, item.CreateRevision, item.ModRevision, item.Version, item.Lease) { ValueLength = item.ValueLength };
+}

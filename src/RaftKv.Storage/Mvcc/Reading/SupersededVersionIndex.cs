@@ -1,0 +1,80 @@
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// Maps each change to the later change that replaced its version and stores a copy of it. A walk over all changes builds this index in
+/// one pass, and then finds each version with one descent. Without it, each lookup would follow the key's chain back from its newest version.
+/// </summary>
+/// <remarks>It takes 16 bytes for each change.</remarks>
+internal sealed class SupersededVersionIndex
+{
+    private readonly VersionReader _versions;
+    private readonly VersionFinder _finder;
+    private readonly (long Revision, int Order, int Carrier)[] _changes = new (long, int, int)[256];
+    private readonly int _count;
+
+    /// <param name="versions">The view.</param>
+    /// <param name="from">The first revision to index.</param>
+    public SupersededVersionIndex(VersionReader versions, long from)
+    {
+        (_versions, _finder) = (versions, new VersionFinder(versions));
+        var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        HistoryKeyCodec.WriteSuffix(position, from, 0);
+        for (bool found = changes.SeekAtLeast(position); found; found = changes.MoveNext())
+        {
+            versions.Reader.Pin();
+            changes.CopyKey(position);
+            (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
+            RevisionEntry change = RevisionEntry.Of(changes);
+            if (change.HasPreviousVersion && IndexOf(change.PreviousVersion.Position) is >= 0 and var creatorIndex)
+                _changes[creatorIndex].Carrier = _count + 1;
+            if (_count == _changes.Length)
+                Array.Resize(ref _changes, 2 * _count);
+            _changes[_count++] = (revision, subRevision, 0);
+        }
+    }
+
+    /// <summary>Returns the version that a put created. It is valid until the reader's next access.</summary>
+    /// <param name="changeIndex">The put's position among the indexed changes.</param>
+    /// <param name="key">Its key.</param>
+    public VersionRecord Find(int changeIndex, ReadOnlySpan<byte> key)
+    {
+        (long revision, int subRevision, int successorNumber) = _changes[changeIndex];
+        _versions.Reader.Pin();
+        VersionRecord found;
+        if (successorNumber > 0)
+        {
+            Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+            HistoryKeyCodec.WriteSuffix(position, _changes[successorNumber - 1].Revision, _changes[successorNumber - 1].Order);
+            Invariant.Check(TreeReader.TryGet(
+                _versions.Reader, _versions.Trees[MvccTreeId.Revisions].Root, position, out ReadOnlySpan<byte> value, out bool isOverflow));
+            return RevisionEntry.Parse(value, isOverflow).PreviousVersion;
+        }
+        // No later change stores the version, so it is either the newest version or in the history tree.
+        if (!_versions.TryGetNewest(key, out found) || found.Position != (revision, subRevision))
+            Invariant.Check(_finder.TryFind(key, (revision, subRevision), out found) && found.Position == (revision, subRevision));
+        return found;
+    }
+
+    // Finds a change's position. It guesses before it searches, because most revisions have one change.
+    private int IndexOf((long Revision, int Order) position)
+    {
+        if (_count == 0 || position.Revision < _changes[0].Revision)
+            return -1;
+        long guess = position.Revision - _changes[0].Revision;
+        if (guess < _count && (_changes[guess].Revision, _changes[guess].Order) == position)
+            return (int)guess;
+        (int low, int high) = (0, _count - 1);
+        while (low <= high)
+        {
+            int middle = (low + high) / 2;
+            int comparison = (_changes[middle].Revision, _changes[middle].Order).CompareTo(position);
+            if (comparison == 0)
+                return middle;
+            (low, high) = comparison < 0 ? (middle + 1, high) : (low, middle - 1);
+        }
+        return -1;
+    }
+}

@@ -1,0 +1,79 @@
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Visits the same versions as <see cref="SortedVersionWalker"/>, but in storage order, so that each page is read about once.</summary>
+/// <remarks>A version may be visited twice: with the change that replaced it, and in the history tree.</remarks>
+internal sealed class UnsortedVersionWalker(VersionReader versions)
+{
+    private byte[] _key = [];
+
+    /// <summary>Visits the versions that were current at the compacted revision, and all later changes.</summary>
+    /// <param name="visit">Receives each version, and each deletion after the compacted revision.</param>
+    public void Walk(SortedVersionWalker.Visitor visit) => Walk(versions.CompactedRevision, versions.Revision, visit);
+
+    /// <summary>Visits the compacted versions that were still current at one revision, and the uncompacted changes up to another revision.</summary>
+    /// <inheritdoc cref="SortedVersionWalker.Walk"/>
+    public void Walk(long liveAtRevision, long lastRevision, SortedVersionWalker.Visitor visit)
+    {
+        WalkNewest(lastRevision, visit);
+        WalkChanges(liveAtRevision, lastRevision, visit);
+        WalkHistory(liveAtRevision, lastRevision, visit);
+    }
+
+    private void WalkNewest(long lastRevision, SortedVersionWalker.Visitor visit)
+    {
+        VersionCursor newest = versions.Scan(new KeyInterval(default, new byte[1]), versions.Revision);
+        while (newest.MoveNext())
+        {
+            versions.Reader.Pin();
+            if (newest.Record.ModRevision <= lastRevision)
+                visit(newest.Key, newest.Record);
+        }
+    }
+
+    // Visits the deletions, and the replaced versions that changes carry. A replaced version was current until its change.
+    private void WalkChanges(long liveAtRevision, long lastRevision, SortedVersionWalker.Visitor visit)
+    {
+        var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
+        Span<byte> position = stackalloc byte[HistoryKeyCodec.SuffixBytes];
+        HistoryKeyCodec.WriteSuffix(position, versions.CompactedRevision + 1, 0);
+        for (bool found = changes.SeekAtLeast(position); found; found = changes.MoveNext())
+        {
+            versions.Reader.Pin();
+            RevisionEntry change = RevisionEntry.Of(changes);
+            if (change.Kind != ChangeKind.Delete && !change.HasPreviousVersion)
+                continue;
+            changes.CopyKey(position);
+            (long revision, int subRevision) = HistoryKeyCodec.ReadSuffix(position);
+            ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref _key);
+            if (change.HasPreviousVersion && change.PreviousVersion.ModRevision <= lastRevision
+                && (revision > liveAtRevision || change.PreviousVersion.ModRevision > versions.CompactedRevision))
+                visit(key, change.PreviousVersion);
+            if (change.Kind == ChangeKind.Delete && revision <= lastRevision)
+                visit(key, new VersionRecord { ModRevision = revision, SubRevision = subRevision });
+        }
+    }
+
+    private void WalkHistory(long liveAtRevision, long lastRevision, SortedVersionWalker.Visitor visit)
+    {
+        var finder = new VersionFinder(versions);
+        (long Revision, int Order) livePosition = (liveAtRevision, int.MaxValue);
+        var history = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.History].Root);
+        for (bool found = history.SeekFirst(); found; found = history.MoveNext())
+        {
+            versions.Reader.Pin();
+            // Skip chain anchors, which have no version, and deletions, which WalkChanges has visited.
+            if (history.Value.IsEmpty || VersionRecord.Parse(history.Value, history.IsOverflow) is not { IsDeletion: false } version
+                || version.ModRevision > lastRevision)
+                continue;
+            Span<byte> historyKey = ScratchBuffer.Reserve(ref _key, 2 * history.KeyLength);
+            Span<byte> key = historyKey[history.KeyLength..];
+            key = key[..HistoryKeyCodec.ReadKey(historyKey[..history.CopyKey(historyKey)], key)];
+            // Of a key's compacted versions, visit only the last. The sweep may not have removed the others yet.
+            if (version.ModRevision > versions.CompactedRevision
+                || (finder.TryFind(key, livePosition, out VersionRecord live) && live.Position == version.Position))
+                visit(key, VersionRecord.Parse(history.Value, history.IsOverflow));
+        }
+    }
+}

@@ -1,0 +1,74 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// Finds the waiting versions in a damaged file. If it cannot tell whether a key has a waiting version, the key is lost, because its leaf may be
+/// stale.
+/// </summary>
+internal sealed class BufferedVersionSalvager(SalvageTreeWalker walk, MetaPage meta)
+{
+    /// <summary>Replaces a leaf's version with the key's waiting version, if it has one. Returns false if the key is lost.</summary>
+    public bool TryTakeNewest(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> version)
+    {
+        if (!TryFind(meta.Trees[MvccTreeId.BufferedKeys].Root, key, key, out byte[]? generation)
+            || (generation is null && !TryFind(meta.Trees[MvccTreeId.OlderBufferedKeys].Root, key, key, out generation)))
+            return false;
+        if (generation is null)
+            return true;
+        if (!TryFind(meta.Trees[MvccTreeId.BufferedVersions].Root, [.. generation, .. key], key, out byte[]? buffered))
+            return false;
+        Invariant.Check(buffered is not null);
+        version = buffered;
+        return true;
+    }
+
+    /// <summary>Copies the keys whose leaves are lost but whose waiting versions are readable.</summary>
+    /// <param name="file">The damaged file.</param>
+    /// <param name="meta">The checkpoint.</param>
+    /// <param name="losses">The losses so far. Recovered keys are subtracted from them.</param>
+    /// <param name="copy">The copy, which has all other keys.</param>
+    public static void RecoverLostKeys(PageFile file, MetaPage meta, List<StoreSalvageLoss> losses, SalvagedStoreWriter copy)
+    {
+        // Discard this walk's losses, because they are already reported.
+        var walk = new SalvageTreeWalker(file, []);
+        var buffered = new BufferedVersionSalvager(walk, meta);
+        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.BufferedKeys], RecoverLostKeys);
+        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.OlderBufferedKeys], RecoverLostKeys);
+
+        void RecoverLostKeys(ReadOnlySpan<byte> key, ReadOnlySpan<byte> generation, byte[]? overflowValue)
+        {
+            int index = Find(losses, key);
+            ReadOnlySpan<byte> version = default;
+            if (index < 0 || copy.HasKey(key) || !buffered.TryTakeNewest(key, ref version))
+                return;
+            copy.PutKey(key, version, null);
+            losses[index] = losses[index] with { Entries = losses[index].Entries - 1 };
+            if (losses[index].Entries == 0)
+                losses.RemoveAt(index);
+        }
+    }
+
+    private static int Find(List<StoreSalvageLoss> losses, ReadOnlySpan<byte> key)
+    {
+        for (int i = 0; i < losses.Count; i++)
+        {
+            if (Contains(losses[i], key))
+                return i;
+        }
+        return -1;
+    }
+
+    private static bool Contains(StoreSalvageLoss loss, ReadOnlySpan<byte> key)
+        => loss.Part == StoreSalvagePart.Keys && key.SequenceCompareTo(loss.FirstKey.Span) >= 0
+            && (loss.EndKey.IsEmpty || key.SequenceCompareTo(loss.EndKey.Span) < 0);
+
+    // Looks up a key. Returns false if a page on the path is unreadable. The value is null if the tree does not contain the key.
+    private bool TryFind(PagePointer pointer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> userKey, out byte[]? value)
+    {
+        if (walk.TryFind(pointer, key, out value) is not var (page, reason))
+            return true;
+        walk.ReportLostKey(page, userKey, reason);
+        return false;
+    }
+}

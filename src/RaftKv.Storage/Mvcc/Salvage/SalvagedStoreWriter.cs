@@ -1,0 +1,136 @@
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// Fills a new store with versions and blobs, in any order. It rebuilds the revision and lease indexes from the versions, so the trees are consistent
+/// whatever was lost.
+/// </summary>
+internal sealed class SalvagedStoreWriter : IDisposable
+{
+    private readonly bool _rebuildsRevisions;
+    private const long CacheBytes = 64 << 20;
+    private const int EntriesPerBatch = 1000;
+
+    private readonly TreeStore _store;
+    private readonly byte[] _cell;
+    private readonly byte[] _key;
+    private TreeTransaction _transaction;
+    private bool _writing;
+    private int _entryCount;
+
+    /// <summary>Begins a copy.</summary>
+    /// <param name="directory">The directory for the copy.</param>
+    /// <param name="name">Name of its file.</param>
+    /// <param name="source">The checkpoint that is copied. The copy has its page size and format.</param>
+    /// <param name="rebuildsRevisions">
+    /// Whether to rebuild the revisions tree from the versions. If false, the caller supplies it through <see cref="PutChange"/>.
+    /// </param>
+    public SalvagedStoreWriter(IStorageDirectory directory, string name, MetaPage source, bool rebuildsRevisions)
+    {
+        _rebuildsRevisions = rebuildsRevisions;
+        _store = TreeStore.Open(directory, name, source.PageSizeBytes, CacheBytes);
+        _cell = new byte[source.PageSizeBytes];
+        _key = new byte[LeaseIndex.LeaseIdBytes + MvccStore.KeyBytesMax];
+        _transaction = _store.BeginWrite();
+        _transaction.MetaFields[MetaPage.FormatVersionField] = source.MetaFields[MetaPage.FormatVersionField];
+        _writing = true;
+    }
+
+    /// <summary>Keys put so far.</summary>
+    public long KeyCount => _transaction.Trees[MvccTreeId.Keys].Count;
+
+    public bool HasKey(ReadOnlySpan<byte> key)
+    {
+        _transaction.Reader.Pin();
+        bool found = TreeReader.TryGet(_transaction.Reader, _transaction.Trees[MvccTreeId.Keys].Root, key, out _, out _);
+        _transaction.Reader.Unpin();
+        return found;
+    }
+
+    public void PutKey(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? overflowValue)
+    {
+        VersionRecord record = VersionRecord.Parse(value, overflowValue is not null);
+        Put(MvccTreeId.Keys, key, value, overflowValue);
+        PutRevision(key, record);
+        if (record.Lease != 0)
+            Put(MvccTreeId.Leases, _key.AsSpan(0, LeaseIndex.WriteKey(_key, record.Lease, key)), default, null);
+        EndEntry();
+    }
+
+    public void PutHistory(ReadOnlySpan<byte> historyKey, ReadOnlySpan<byte> value, byte[]? overflowValue)
+    {
+        Put(MvccTreeId.History, historyKey, value, overflowValue);
+        if (!value.IsEmpty)
+            PutRevision(_key.AsSpan(0, HistoryKeyCodec.ReadKey(historyKey, _key)), VersionRecord.Parse(value, overflowValue is not null));
+        EndEntry();
+    }
+
+    public void PutChange(ReadOnlySpan<byte> position, ReadOnlySpan<byte> value, byte[]? overflowValue)
+    {
+        Put(MvccTreeId.Revisions, position, value, overflowValue);
+        EndEntry();
+    }
+
+    public void PutBlob(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, byte[]? overflowValue)
+    {
+        Put(MvccTreeId.Blobs, name, value, overflowValue);
+        EndEntry();
+    }
+
+    /// <summary>Makes the copy durable with the given marks, and checks it.</summary>
+    public CheckReport Complete(long[] metaFields)
+    {
+        // Skip the last mark, which counts the copy's own overflow pages.
+        metaFields.AsSpan(0, MetaPage.OverflowPagesField).CopyTo(_transaction.MetaFields);
+        _transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
+        _store.Commit(_transaction);
+        _writing = false;
+        _store.Checkpoint();
+        return new StoreIntegrityChecker(_store).Run();
+    }
+
+    private void PutRevision(ReadOnlySpan<byte> key, in VersionRecord record)
+    {
+        if (!_rebuildsRevisions)
+            return;
+        ChangeKind kind = record.IsDeletion ? ChangeKind.Delete : ChangeKind.Put;
+        _transaction.BeginChange(usesReserve: false);
+        RevisionEntry.Put(_store, _transaction, kind, key, record.ModRevision, record.SubRevision);
+        _transaction.EndChange();
+    }
+
+    private void Put(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? overflowValue)
+    {
+        _transaction.BeginChange(usesReserve: false);
+        if (overflowValue is not null)
+        {
+            value.CopyTo(_cell);
+            _store.Writer.WriteValue(_transaction, overflowValue).Write(_cell.AsSpan(value.Length - OverflowReference.Bytes));
+            value = _cell.AsSpan(0, value.Length);
+        }
+        _store.Writer.Put(_transaction, tree, key, value, overflowValue is not null);
+        _transaction.EndChange();
+    }
+
+    private void EndEntry()
+    {
+        if (++_entryCount % EntriesPerBatch != 0)
+            return;
+        _store.Commit(_transaction);
+        _writing = false;
+        if (_store.Cache.Dirty.Bytes > CacheBytes / 2)
+            _store.Checkpoint();
+        _transaction = _store.BeginWrite();
+        _writing = true;
+    }
+
+    public void Dispose()
+    {
+        if (_writing)
+            _store.Rollback(_transaction);
+        _store.Dispose();
+    }
+}

@@ -1,0 +1,65 @@
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Packs the values that were stored before format 5, in slices. Only their references change in the trees.</summary>
+/// <remarks>
+/// One pass over the trees in order finds every such value, because a reference only ever moves from one tree to a later tree. The position
+/// is not persisted: after a restart the pass begins again, and skips the values that are already packed.
+/// </remarks>
+internal sealed class ValueFormatUpgrader(TreeStore store)
+{
+    // Skipping this many entries takes about as long as converting one page.
+    private const int PageCostInEntries = 32;
+
+    private readonly List<(byte[] Key, ValueReference Value)> _candidates = [];
+    private (int Tree, byte[] Key) _position = (0, []);
+    private (int Tree, byte[] Key) _next = (0, []);
+
+    public bool IsDue => store.Current.MetaFields[MetaPage.HasUnpackedValuesField] != 0;
+
+    /// <summary>Converts the values in about the given number of pages.</summary>
+    public void Step(TreeTransaction transaction, int pagesMax)
+    {
+        transaction.BeginChange(usesReserve: false);
+        _next = CollectCandidates(transaction, (long)pagesMax * PageCostInEntries) is { } key ? (_position.Tree, key) : (_position.Tree + 1, []);
+        byte[] buffer = [];
+        foreach ((byte[] candidateKey, ValueReference value) in _candidates)
+        {
+            Span<byte> bytes = ScratchBuffer.Reserve(ref buffer, value.Length).AsSpan(0, value.Length);
+            store.File.ReadOverflow(value.Overflow, bytes);
+            if (!store.Writer.Values.TryPack(transaction, bytes, out ValueReference packed))
+                continue;
+            transaction.Reader.Pin();
+            NodePage leaf = store.Writer.FindLeaf(transaction, _position.Tree, candidateKey);
+            leaf.SetValueReference(leaf.LowerBound(candidateKey, store.File, out _), packed);
+            transaction.FreeValue(value);
+        }
+        if (_next.Tree == MetaPage.TreeCount)
+            transaction.MetaFields[MetaPage.HasUnpackedValuesField] = 0;
+        transaction.EndChange();
+    }
+
+    /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
+    public void Advance() => _position = _next;
+
+    // Collects the next candidates. Returns the key to continue at, or null at the end of the tree.
+    private byte[]? CollectCandidates(TreeTransaction transaction, long entriesLeft)
+    {
+        _candidates.Clear();
+        var cursor = new TreeCursor(transaction.Reader, transaction.Trees[_position.Tree].Root);
+        for (bool more = cursor.SeekAtLeast(_position.Key); more; more = cursor.MoveNext())
+        {
+            if (entriesLeft-- <= 0)
+                return cursor.CopyKey();
+            if (!cursor.IsOverflow
+                || ValueReference.ReadFromEnd(cursor.Value) is not { IsUncompressedOverflow: true,
+                    Length: <= ValueReference.CompressionInputBytesMax } value)
+                continue;
+            _candidates.Add((cursor.CopyKey(), value));
+            entriesLeft -= value.Overflow.PageCount(store.PageSizeBytes) * PageCostInEntries;
+        }
+        return null;
+    }
+}

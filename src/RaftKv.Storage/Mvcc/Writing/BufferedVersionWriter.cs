@@ -1,0 +1,114 @@
+using System.Buffers.Binary;
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// Buffers keys' newest versions outside their leaves, so that several puts share one copy of a leaf. One tree lists the keys, and another stores the
+/// versions. Only the writer uses this class.
+/// </summary>
+/// <remarks>
+/// <para>The versions written between roughly two checkpoints form a generation, which is stored contiguously in key order. Its pages are built in
+/// memory and written about once. They are dropped together after <see cref="BufferedVersionMerger"/> has completed a full round.</para>
+/// <para>The version in such a key's leaf is stale and is never read. The change that replaced it has a copy. Neither the stale nor the waiting
+/// version may use an overflow run, because the run would have two owners.</para>
+/// </remarks>
+internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options)
+{
+    // The maximum length of a key in its history tree encoding. That encoding is longer than the key used here, so a version that fits in a history
+    // cell also fits here.
+    private const int KeyBytesMax = 256;
+
+    // The minimum size of a generation is the cache size divided by this number. Merging many small generations would read many pages.
+    private const int GenerationSizeDivisor = 16;
+
+    private const double MovingAverageWeight = 1.0 / 64;
+
+    // The cache size required per entry of the BufferedKeys tree. An entry takes about 40 bytes, and every checkpoint writes the whole tree.
+    private const int CacheBytesPerRecentKey = 384;
+
+    private readonly long _leafBytesMax = options.SettledBytesMax ?? options.DirtyBytesMax;
+    private double _entriesPerLeaf;
+    private long _generationStart;                // the transaction that began the current generation
+    private long _generationBytes = long.MaxValue;    // the current generation's size; starts full, so that the previous run's generation is closed
+
+    /// <summary>The most entries in <see cref="MvccTreeId.BufferedKeys"/>. Its pages change constantly, so they must stay in memory.</summary>
+    public long RecentKeysMax { get; set; } = options.CacheBytes / CacheBytesPerRecentKey;
+
+    /// <summary>Estimates the number of leaves for a number of keys. Returns 0 until a leaf has been sampled.</summary>
+    public long EstimateLeaves(long keys) => _entriesPerLeaf == 0 ? 0 : (long)(keys / _entriesPerLeaf);
+
+    /// <summary>Whether all leaves fit in memory, so that no version needs to wait.</summary>
+    public bool LeavesFitInMemory(long keys) => _entriesPerLeaf > 0 && EstimateLeaves(keys) * store.PageSizeBytes <= _leafBytesMax;
+
+    /// <summary>Adds a sample to the moving average of entries per leaf.</summary>
+    public void SampleLeaf(int entries) => _entriesPerLeaf += _entriesPerLeaf == 0 ? entries : (entries - _entriesPerLeaf) * MovingAverageWeight;
+
+    /// <summary>
+    /// Whether to buffer a new inline version instead of writing it to its leaf. It is not buffered if the next checkpoint will write the leaf
+    /// anyway.
+    /// </summary>
+    /// <param name="transaction">The transaction, within a change.</param>
+    /// <param name="key">A key that has no waiting version.</param>
+    /// <param name="previousVersion">The key's version in the leaf.</param>
+    public bool ShouldBuffer(TreeTransaction transaction, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> previousVersion)
+    {
+        previousVersion = default;
+        TreeRoot keys = transaction.Trees[MvccTreeId.Keys];
+        if (MetaPage.VersionOf(transaction.MetaFields) < StoreFormat.Buffered || keys.Root.IsNone || LeavesFitInMemory(keys.Count)
+            || HistoryKeyCodec.Length(key.Length) > Math.Min(KeyBytesMax, TreeLimits.InlineKeyBytesMax(store.PageSizeBytes)))
+            return false;
+        NodePage leaf = TreeReader.FindLeaf(transaction.Reader, keys.Root, key);
+        SampleLeaf(leaf.Count);
+        if (leaf.Transaction > store.Pages.LatestCheckpointTransaction || LeavesFitInMemory(keys.Count))
+            return false;
+        int index = leaf.LowerBound(key, store.File, out bool found);
+        if (!found || (leaf.ValueLengthAndFlag(index) & NodePage.OverflowFlag) != 0)
+            return false;
+        previousVersion = leaf.Value(index);
+        transaction.CountPageRead();
+        return true;
+    }
+
+    /// <summary>Stores a key's newest version as a waiting version.</summary>
+    public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> version)
+    {
+        Span<byte> treeKey = stackalloc byte[BufferedVersionLookup.GenerationBytes + key.Length];
+        BinaryPrimitives.WriteUInt32BigEndian(treeKey, GetOrStartGeneration(transaction));
+        key.CopyTo(treeKey[BufferedVersionLookup.GenerationBytes..]);
+        store.Writer.Put(transaction, MvccTreeId.BufferedVersions, treeKey, version, isOverflow: false);
+        store.Writer.Put(transaction, MvccTreeId.BufferedKeys, key, treeKey[..BufferedVersionLookup.GenerationBytes], isOverflow: false);
+        _generationBytes += treeKey.Length + version.Length;
+    }
+
+    /// <summary>Removes a range of keys from the lists of waiting keys, because their versions were merged or the keys are being deleted.</summary>
+    public void RemoveKeys(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    {
+        RemoveKeys(transaction, MvccTreeId.BufferedKeys, from, to);
+        RemoveKeys(transaction, MvccTreeId.OlderBufferedKeys, from, to);
+    }
+
+    /// <summary>Removes a range of keys from one of the two lists of waiting keys.</summary>
+    public void RemoveKeys(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    {
+        PagePointer root = transaction.Trees[tree].Root;
+        // Check first, because even an empty delete copies pages.
+        if (!root.IsNone && TreeReader.Rank(transaction.Reader, root, to) > TreeReader.Rank(transaction.Reader, root, from))
+            store.Writer.DeleteRange(transaction, tree, from, to, isUnbounded: false);
+    }
+
+    // Returns the generation for a new version. After a checkpoint it starts a new generation, because changing checkpointed pages would copy them. A
+    // generation that is still small is continued instead.
+    private uint GetOrStartGeneration(TreeTransaction transaction)
+    {
+        ref long generation = ref transaction.MetaFields[MvccMetaField.BufferGeneration];
+        if (store.Pages.LatestCheckpointTransaction >= _generationStart && _generationBytes >= options.CacheBytes / GenerationSizeDivisor)
+        {
+            generation++;
+            _generationStart = transaction.Number;
+            _generationBytes = 0;
+        }
+        return (uint)generation;
+    }
+}

@@ -1,0 +1,179 @@
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// Deletes a range of keys in passes of a few thousand. A pass writes the tombstones and changes one leaf at a time. It then removes the keys as one
+/// range, which avoids copying their leaves. Only the writer uses this class.
+/// </summary>
+internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, BufferedVersionWriter buffered)
+{
+    private const int KeysPerPass = 4096;
+    private const int BytesPerPass = 1 << 20;
+
+    // The number of keys in a pass that deletes them one by one. A pass must do so if any of its keys cannot be deleted in bulk.
+    private const int KeysPerSlowPass = 512;
+
+    // The minimum number of keys for a bulk deletion. Fewer keys are faster to delete one by one.
+    private const int BulkKeysMin = 8;
+
+    private readonly List<Deletion> _deletions = [];
+    private TreeNodeEntry[] _entries = [];
+    private byte[] _bytes = [];
+    private int _length;
+
+    // A key to delete, as laid out in the buffer. First comes its change: position, header, key and newest version. Then comes its history entry: the
+    // history key and the tombstone.
+    private readonly record struct Deletion(
+        int Start, int KeyStart, int KeyLength, int RecordLength, int TombstoneLength, bool IsOverflow, long Lease)
+    {
+        public int RecordStart => KeyStart + KeyLength;
+
+        public int End => RecordStart + RecordLength;
+    }
+
+    /// <summary>Deletes the first keys of a range, within the caller's change. Returns how many it deleted, or 0 if none remain.</summary>
+    /// <param name="transaction">The transaction.</param>
+    /// <param name="versions">A reader that includes the transaction's changes.</param>
+    /// <param name="interval">The range.</param>
+    /// <param name="keysMax">The most keys to delete. A pass may delete fewer.</param>
+    /// <param name="revision">Revision of the deletions.</param>
+    /// <param name="subRevision">Order of the first one inside the revision.</param>
+    public int Delete(TreeTransaction transaction, VersionReader versions, KeyInterval interval, int keysMax, long revision, int subRevision)
+    {
+        bool canDeleteInBulk = CollectKeys(versions, interval, Math.Min(keysMax, KeysPerPass), revision, subRevision);
+        if (_deletions.Count < BulkKeysMin || !canDeleteInBulk)
+        {
+            WriteEachTombstone(transaction, revision, subRevision);
+            RemoveEach(transaction);
+            return _deletions.Count;
+        }
+        WriteTombstonesInBulk(transaction);
+        RemoveInBulk(transaction);
+        return _deletions.Count;
+    }
+
+    // Collects the keys of a pass. Returns true if they can be deleted in bulk: every change can store the deleted version unmodified, and every
+    // history key fits inline.
+    private bool CollectKeys(VersionReader versions, KeyInterval interval, int keysMax, long revision, int subRevision)
+    {
+        _deletions.Clear();
+        _length = 0;
+        bool canDeleteInBulk = versions.Format >= StoreFormat.EmbeddedPreviousVersions;
+        versions.Reader.Pin();
+        // A single key needs no cursor, which would allocate.
+        if (interval.IsSingleKey)
+        {
+            if (versions.TryGetStored(interval.Start.Span, out ReadOnlySpan<byte> stored, out bool isStoredInOverflow))
+                _deletions.Add(BufferDeletion(interval.Start.Span, stored, isStoredInOverflow, revision, subRevision));
+            return false;
+        }
+        VersionCursor scan = versions.Scan(interval, versions.Revision);
+        int inlineKeyBytesMax = TreeLimits.InlineKeyBytesMax(store.PageSizeBytes);
+        bool hasTransient = writer.TransientMatcher.Rules.Count > 0;
+        while (_deletions.Count < keysMax && (canDeleteInBulk || _deletions.Count < KeysPerSlowPass) && _length < BytesPerPass && scan.MoveNext())
+        {
+            Deletion deletion = BufferDeletion(
+                scan.Key, scan.GetStoredBytes(out bool isOverflow), isOverflow, revision, subRevision + _deletions.Count);
+            bool fits = !(hasTransient && writer.TransientMatcher.MatchesKey(Key(deletion)))
+                && RevisionEntry.CanEmbedPrevious(store.PageSizeBytes, deletion.KeyLength, deletion.RecordLength)
+                && HistoryKeyCodec.Length(deletion.KeyLength) <= inlineKeyBytesMax;
+            if (!fits && _deletions.Count >= KeysPerSlowPass)
+                break;
+            _deletions.Add(deletion);
+            canDeleteInBulk &= fits;
+        }
+        return canDeleteInBulk;
+    }
+
+    private Deletion BufferDeletion(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record, bool isOverflow, long revision, int subRevision)
+    {
+        int bytesMax = HistoryKeyCodec.SuffixBytes + RevisionEntry.HeaderBytesMax + key.Length + record.Length + HistoryKeyCodec.Length(key.Length)
+            + VersionRecord.HeaderBytesMax;
+        if (_length + bytesMax > _bytes.Length)
+            Array.Resize(ref _bytes, Math.Max(_length + bytesMax, 2 * _bytes.Length));
+        Span<byte> bytes = _bytes.AsSpan(_length);
+        HistoryKeyCodec.WriteSuffix(bytes, revision, subRevision);
+        int keyStart = HistoryKeyCodec.SuffixBytes;
+        keyStart += RevisionEntry.WriteEmbeddingHeader(bytes[keyStart..], (ChangeKind.Delete, false), key.Length);
+        key.CopyTo(bytes[keyStart..]);
+        int end = keyStart + key.Length;
+        record.CopyTo(bytes[end..]);
+        end += record.Length;
+        int tombstoneLength = HistoryKeyCodec.Write(bytes[end..], key, revision, subRevision);
+        tombstoneLength += VersionRecord.WriteDeletion(bytes[(end + tombstoneLength)..], revision, subRevision);
+        var deletion = new Deletion(
+            _length, _length + keyStart, key.Length, record.Length, tombstoneLength, isOverflow, VersionRecord.LeaseOf(record));
+        _length += end + tombstoneLength;
+        return deletion;
+    }
+
+    private void WriteEachTombstone(TreeTransaction transaction, long revision, int subRevision)
+    {
+        foreach (Deletion deletion in _deletions)
+        {
+            transaction.Reader.Pin();
+            ReadOnlySpan<byte> stored = _bytes.AsSpan(deletion.RecordStart, deletion.RecordLength);
+            writer.PutDeletion(transaction, Key(deletion), VersionRecord.Parse(stored, deletion.IsOverflow), revision, subRevision++);
+        }
+    }
+
+    private unsafe void WriteTombstonesInBulk(TreeTransaction transaction)
+    {
+        if (_entries.Length < _deletions.Count)
+            _entries = new TreeNodeEntry[_deletions.Capacity];
+        Span<TreeNodeEntry> entries = _entries.AsSpan(0, _deletions.Count);
+        fixed (byte* bytes = _bytes)
+        {
+            for (int i = 0; i < entries.Length; i++)
+            {
+                Deletion deletion = _deletions[i];
+                if (deletion.Lease != 0)
+                    writer.DetachFromLease(transaction, deletion.Lease, Key(deletion));
+                int keyLength = HistoryKeyCodec.Length(deletion.KeyLength);
+                entries[i] = Entry(bytes + deletion.End, keyLength, deletion.TombstoneLength - keyLength, isOverflow: false);
+            }
+            store.Writer.PutSequence(transaction, MvccTreeId.History, entries);
+            for (int i = 0; i < entries.Length; i++)
+            {
+                Deletion deletion = _deletions[i];
+                int length = deletion.End - deletion.Start - HistoryKeyCodec.SuffixBytes;
+                entries[i] = Entry(bytes + deletion.Start, HistoryKeyCodec.SuffixBytes, length, deletion.IsOverflow);
+                transaction.WrittenBytes += deletion.KeyLength + deletion.RecordLength;
+            }
+            store.Writer.PutSequence(transaction, MvccTreeId.Revisions, entries);
+        }
+        transaction.MetaFields[MvccMetaField.EmbeddedVersionCount] += entries.Length;
+    }
+
+    private static unsafe TreeNodeEntry Entry(byte* key, int keyLength, int length, bool isOverflow)
+        => TreeNodeEntry.FromBytes(key, keyLength, null, key + keyLength, length, length | (isOverflow ? NodePage.OverflowFlag : 0));
+
+    private void RemoveInBulk(TreeTransaction transaction)
+    {
+        // The end is exclusive, so use the last key's successor.
+        ReadOnlySpan<byte> last = Key(_deletions[^1]);
+        Span<byte> end = stackalloc byte[last.Length + 1];
+        last.CopyTo(end);
+        end[^1] = 0;
+        buffered.RemoveKeys(transaction, Key(_deletions[0]), end);
+        // Keep the overflow runs, which the changes now own.
+        long count = store.Writer.DeleteRange(transaction, MvccTreeId.Keys, Key(_deletions[0]), end, isUnbounded: false, keepsOverflowPages: true);
+        Invariant.Check(count == _deletions.Count);
+    }
+
+    private void RemoveEach(TreeTransaction transaction)
+    {
+        foreach (Deletion deletion in _deletions)
+        {
+            transaction.Reader.Pin();
+            ReadOnlySpan<byte> key = Key(deletion);
+            buffered.RemoveKeys(transaction, key, [.. key, 0]);
+            bool existed = store.Writer.Delete(transaction, MvccTreeId.Keys, key);
+            Invariant.Check(existed);
+        }
+    }
+
+    private ReadOnlySpan<byte> Key(in Deletion deletion) => _bytes.AsSpan(deletion.KeyStart, deletion.KeyLength);
+}

@@ -1,0 +1,162 @@
+namespace RaftKv.Storage.Pages;
+
+/// <summary>
+/// Tracks the pages whose only copy is in memory, in creation order, so that the writer can spill the oldest when there are too many
+/// (<see cref="PageSpiller"/>). The cache's lock guards the count. Only the writer uses the order.
+/// </summary>
+internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, PageFrameAllocator frames, int pageSizeBytes)
+{
+    // Background writes start when the dirty pages are within 1/NearLimitMarginDivisor of their limit. Starting earlier would write pages that a
+    // checkpoint is about to write.
+    private const int NearLimitMarginDivisor = 32;
+
+    private Queue<uint> _unwritten = new();     // dirtied since the last freeze, oldest first; writer only
+    private Queue<uint> _dirtyBeforeCheckpoint = new();      // dirtied before the last freeze
+    private readonly Queue<uint> _requeued = new();    // returned unwritten by the background thread; guarded by the cache's lock
+    private int _pagesLeftToPrune;
+    private long _count;
+
+    /// <summary>The size of the dirty pages.</summary>
+    public long Bytes => Volatile.Read(ref _count) * pageSizeBytes;
+
+    /// <summary>Whether dirty pages use more than three quarters of the page budget.</summary>
+    public bool IsOverLimit => Volatile.Read(ref _count) > frames.DirtyPagesMax;
+
+    /// <summary>Whether dirty pages are close to their limit, so that background writes should start.</summary>
+    public bool IsNearLimit => Volatile.Read(ref _count) > frames.DirtyPagesMax - frames.DirtyPagesMax / NearLimitMarginDivisor;
+
+    /// <summary>Hands pages to <see cref="BackgroundPageWriter"/> for writing. Writer only, between two changes.</summary>
+    public void MarkBeingWritten(List<uint> pages)
+    {
+        lock (cacheLock)
+        {
+            foreach (uint page in pages)
+                table.Find(page)->DirtyState = PageTableEntry.BeingWritten;
+        }
+    }
+
+    /// <summary>Whether a page is queued for a background write, and has not been changed since.</summary>
+    public bool IsBeingWritten(uint page)
+    {
+        lock (cacheLock)
+            return table.Find(page)->DirtyState == PageTableEntry.BeingWritten;
+    }
+
+    /// <summary>
+    /// Marks a handed-off page as dirty again before it is changed, whether or not it was written. Writer only, under the cache's lock.
+    /// </summary>
+    public void MarkDirtyAgain(uint page)
+    {
+        table.Find(page)->DirtyState = PageTableEntry.InMemoryOnly;
+        _unwritten.Enqueue(page);
+    }
+
+    /// <summary>Marks handed-off pages as dirty again if they were not written.</summary>
+    public void RequeueUnwritten(List<uint> pages)
+    {
+        lock (cacheLock)
+        {
+            foreach (uint page in pages)
+            {
+                PageTableEntry* entry = table.Find(page);
+                if (entry->DirtyState != PageTableEntry.BeingWritten)
+                    continue;
+                entry->DirtyState = PageTableEntry.InMemoryOnly;
+                _requeued.Enqueue(page);
+            }
+        }
+    }
+
+    /// <summary>Counts a page that has become dirty. Under the cache's lock.</summary>
+    /// <param name="page">The page.</param>
+    /// <param name="isWriterChange">True if the writer created or will change the page. False if a checkpoint is sealing it.</param>
+    public void Add(uint page, bool isWriterChange)
+    {
+        _count++;
+        if (isWriterChange)
+            _unwritten.Enqueue(page);
+    }
+
+    /// <summary>Decrements the count of dirty pages. Under the cache's lock.</summary>
+    public void Remove() => _count--;
+
+    /// <summary>Assigns the current dirty pages to the checkpoint that is starting. Writer only.</summary>
+    /// <remarks>The checkpoint skips replaced pages that only an open reader can reach. Those pages are spilled afterwards.</remarks>
+    public void AssignToCheckpoint()
+    {
+        if (_dirtyBeforeCheckpoint.Count == 0)
+            (_unwritten, _dirtyBeforeCheckpoint) = (_dirtyBeforeCheckpoint, _unwritten);
+        while (_unwritten.TryDequeue(out uint page))
+            _dirtyBeforeCheckpoint.Enqueue(page);
+        _pagesLeftToPrune = _dirtyBeforeCheckpoint.Count;
+    }
+
+    /// <summary>
+    /// Removes the pages that the last checkpoint wrote from the queue, a few at a time. Returns true if more remain. Call it between transactions.
+    /// </summary>
+    public bool PruneCheckpointedPages(int pages)
+    {
+        lock (cacheLock)
+        {
+            for (; pages > 0 && _pagesLeftToPrune > 0 && _dirtyBeforeCheckpoint.TryDequeue(out uint page); pages--, _pagesLeftToPrune--)
+            {
+                if (IsDirty(page))
+                    _dirtyBeforeCheckpoint.Enqueue(page);
+            }
+        }
+        return _pagesLeftToPrune > 0;
+    }
+
+    /// <summary>
+    /// Takes the dirty pages that were not used since the last scan (second chance), oldest first. Writer only, with its reader pinned.
+    /// </summary>
+    /// <param name="pages">Receives them.</param>
+    /// <param name="pagesMax">The maximum number of pages to take.</param>
+    /// <param name="checkpointTransaction">The newest transaction in the running checkpoint, or 0 if none is running.</param>
+    public void TakeSpillable(List<uint> pages, int pagesMax, long checkpointTransaction)
+    {
+        lock (cacheLock)
+        {
+            while (_requeued.TryDequeue(out uint page))
+                _unwritten.Enqueue(page);
+        }
+        if (checkpointTransaction == 0)
+            TakeSpillable(_dirtyBeforeCheckpoint, pages, pagesMax, checkpointTransaction);
+        TakeSpillable(_unwritten, pages, pagesMax, checkpointTransaction);
+    }
+
+    /// <summary>Selects the given pages that are dirty and not part of a running checkpoint. Writer only, with its reader pinned.</summary>
+    public void ListDirty(List<uint> pages, List<uint> dirty, long checkpointTransaction)
+    {
+        foreach (uint page in pages)
+        {
+            if (IsDirty(page) && new NodePage((byte*)table.Find(page)->FrameAddress).Transaction > checkpointTransaction)
+                dirty.Add(page);
+        }
+    }
+
+    private void TakeSpillable(Queue<uint> queue, List<uint> pages, int pagesMax, long checkpointTransaction)
+    {
+        for (int attempts = 4 * pagesMax; attempts > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attempts--)
+        {
+            if (!IsDirty(page))
+                continue;
+            PageTableEntry* entry = table.Find(page);
+            if (new NodePage((byte*)entry->FrameAddress).Transaction <= checkpointTransaction)
+                continue;
+            if (entry->Referenced == 0)
+            {
+                pages.Add(page);
+                continue;
+            }
+            entry->Referenced = 0;
+            queue.Enqueue(page);
+        }
+    }
+
+    private bool IsDirty(uint page)
+    {
+        PageTableEntry* entry = table.Find(page);
+        return entry != null && Volatile.Read(ref entry->DirtyState) == PageTableEntry.InMemoryOnly;
+    }
+}

@@ -1,0 +1,163 @@
+namespace RaftKv.Storage.Pages;
+
+/// <summary>
+/// Supplies frames from the <see cref="PageFramePool"/>. When the budget is used up, it evicts clean pages that were not used recently (second
+/// chance). Callers hold the cache's lock, except for <see cref="Take"/>, which acquires it.
+/// </summary>
+/// <remarks>
+/// Running accesses may still read an unlinked frame, so some frames are evicted in advance. Dirty frames are never evicted. The budget, which
+/// includes the page table, is never exceeded. When no frame is free, an access (see PageReader) waits for older accesses to end, and the oldest
+/// access can use reserved frames.
+/// </remarks>
+internal sealed unsafe class PageFrameAllocator : IDisposable
+{
+    private const int EvictionBatch = 64;
+    private const int SpinsBeforeSleep = 256;
+
+    private const string InUseReason = "is in use by running operations";
+
+    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
+
+    private readonly Lock _lock;
+    private readonly string _fileName;
+    private readonly ReaderRegistry _readers;
+    private readonly PageTable _table;
+    private readonly PageFramePool _frames;
+    private readonly int _spareFramesMin;
+    private uint _clockHand;
+    private int _evictionBackoff;
+    private bool _disposed;
+
+    public PageFrameAllocator(Lock cacheLock, PageFile file, ReaderRegistry readers, PageTable table, long budgetBytes)
+    {
+        _lock = cacheLock;
+        _fileName = file.Name;
+        _readers = readers;
+        _table = table;
+        _frames = new PageFramePool(readers, table, file.PageSizeBytes, budgetBytes);
+        _spareFramesMin = (int)Math.Min(2 * EvictionBatch, _frames.FrameBudget / 8);
+    }
+
+    /// <summary>The limit on dirty pages, three quarters of the page budget. More would leave too little room for reads.</summary>
+    public long DirtyPagesMax => _frames.PagesMax - _frames.PagesMax / 4 - _spareFramesMin;
+
+    /// <summary>Bytes of native memory in use.</summary>
+    public long Bytes => _frames.Bytes;
+
+    /// <summary>Takes an uninitialized frame. If none is available, waits for older accesses to end.</summary>
+    /// <remarks>
+    /// The oldest access never waits and may use the reserve, so it can always make progress. The other accesses wait with a timeout, because the
+    /// oldest access's thread may be stuck in a read or in its caller's code.
+    /// </remarks>
+    public long Take(ReaderSlot reader)
+    {
+        long? startedAt = null;
+        for (SpinWait wait = default; ; wait.SpinOnce(SpinsBeforeSleep))
+        {
+            lock (_lock)
+            {
+                if (TryTake(reader, out long frame))
+                    return frame;
+            }
+            // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
+            startedAt ??= TimeProvider.System.GetTimestamp();
+            if (TimeProvider.System.GetElapsedTime(startedAt.Value) >= WaitMax)
+                throw CreateCacheFullError("was held by operations that take more than half a minute");
+        }
+    }
+
+    /// <summary>Takes a frame if that is possible without waiting.</summary>
+    public bool TryTake(ReaderSlot reader, out long frame)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        EvictAhead();
+        if (_frames.AvailableFrames > 1)
+            _ = _frames.TryGrowTable();
+        frame = 0;
+        if (_frames.AvailableFrames <= 0 && !_readers.IsOldestAccess(reader))
+            return false;
+        return _frames.TryTake(out frame) ? true : throw CreateCacheFullError(InUseReason);
+    }
+
+    /// <summary>Frees a frame that no reader can access.</summary>
+    public void Free(long frame) => _frames.Free(frame);
+
+    /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
+    public void Retire(long frame) => _frames.Retire(frame);
+
+    /// <summary>
+    /// Returns the page table entry for a page that is about to get a frame. If there is no memory for the entry, frees the frame and throws.
+    /// </summary>
+    public PageTableEntry* GetOrAddEntry(uint page, long frame)
+    {
+        if (_frames.TryGrowTable())
+            return _table.Add(page);
+        _frames.Free(frame);
+        throw CreateCacheFullError(InUseReason);
+    }
+
+    private StorageBusyException CreateCacheFullError(string reason)
+        => new($"{_fileName}: the whole page cache of {_frames.Bytes} bytes {reason}; request less data at once, or raise CacheBytes.");
+
+    // Evicts frames in advance, because an evicted frame is reusable only after the current accesses end.
+    private void EvictAhead()
+    {
+        if (_frames.AvailableFrames >= _spareFramesMin)
+            return;
+        // If nothing is evictable, back off. Otherwise the clock hand would make a full turn for every frame.
+        if (_frames.FreeOrRetiredFrames < 2 * _spareFramesMin && --_evictionBackoff < 0)
+        {
+            _evictionBackoff = Evict() > 0 ? 0 : EvictionBatch;
+            _readers.AdvanceEpoch();     // so that new accesses do not delay the reuse of these frames
+        }
+        _frames.FreeRetired();
+    }
+
+    private int Evict()
+    {
+        uint leaves = _table.LeafEnd;
+        int evicted = 0;
+        for (ulong scanned = 0; scanned < 2UL * leaves && evicted < EvictionBatch;)
+        {
+            if (_clockHand >= leaves)
+                _clockHand = 0;
+            PageTableEntry* entries = _table.Leaf(_clockHand);
+            uint step = 1;
+            if (entries == null)
+                step = _table.LeavesToSkip(_clockHand);
+            else if (!EvictFrom(entries, ref evicted))
+                _frames.RetireTableNode(_table.Remove(_clockHand));
+            _clockHand += step;
+            scanned += step;
+        }
+        return evicted;
+    }
+
+    // Evicts pages from one leaf of the page table. Returns true if any of the leaf's entries is still needed.
+    private bool EvictFrom(PageTableEntry* entries, ref int evicted)
+    {
+        bool isUsed = false;
+        for (int i = 0; i < PageTable.EntriesPerLeaf; i++)
+        {
+            PageTableEntry* entry = entries + i;
+            if (entry->FrameAddress != 0 && entry->DirtyState == 0)
+            {
+                if (entry->Referenced == 0)
+                {
+                    _frames.Retire(entry->FrameAddress);
+                    Volatile.Write(ref entry->FrameAddress, 0);
+                    evicted++;
+                }
+                entry->Referenced = 0;
+            }
+            isUsed |= entry->FrameAddress != 0 || (entry->WriteState | entry->DirtyState | entry->LacksChildChecksums) != 0;
+        }
+        return isUsed;
+    }
+
+    public void Dispose()
+    {
+        _disposed = true;
+        _frames.Dispose();
+    }
+}

@@ -1,0 +1,120 @@
+namespace RaftKv.Storage.Pages;
+
+/// <summary>
+/// Manages the page cache's native memory within one budget. Frames hold pages, or pieces of the page table. An unlinked frame is reused only after
+/// every access that might still read it has ended (epoch-based reclamation).
+/// </summary>
+/// <remarks>
+/// Some frames are reserved for the oldest running access, because it has no older access to wait for. Freed frames refill the reserve first. Guarded
+/// by the cache's lock.
+/// </remarks>
+internal sealed unsafe class PageFramePool : IDisposable
+{
+    private const int FramesMin = 320;
+    private const int ReserveMin = 64;
+    private const int ReserveDivisor = 16;
+    private const int TableRootDivisor = 128;
+
+    private readonly ReaderRegistry _readers;
+    private readonly PageTable _table;
+    private readonly int _pageSizeBytes;
+    private readonly long _framesMax;
+    private readonly FrameSlabAllocator _slabs;
+    private readonly Stack<long> _free = new();
+    private readonly Queue<RetiredMemory> _retired = new();
+    private readonly List<long> _pinned = [];
+    private long _allocatedFrames;
+    private long _tableFrames;
+
+    public PageFramePool(ReaderRegistry readers, PageTable table, int pageSizeBytes, long budgetBytes)
+    {
+        _readers = readers;
+        _table = table;
+        _pageSizeBytes = pageSizeBytes;
+        long frames = Math.Max(budgetBytes / pageSizeBytes, FramesMin);
+        _framesMax = frames - frames / TableRootDivisor;
+        FrameBudget = _framesMax - Math.Max(frames / ReserveDivisor, ReserveMin);
+        _slabs = new FrameSlabAllocator(pageSizeBytes, _framesMax);
+    }
+
+    private readonly record struct RetiredMemory(long Memory, long Epoch, bool IsTableNode);
+
+    /// <summary>The number of frames, excluding the reserve.</summary>
+    public long FrameBudget { get; }
+
+    /// <summary>The number of frames in <see cref="FrameBudget"/> that are currently available for pages.</summary>
+    public long PagesMax => Math.Max(FrameBudget - Volatile.Read(ref _tableFrames), FrameBudget / 4);
+
+    /// <summary>The frames that are free or retired, excluding the reserve.</summary>
+    public long FreeOrRetiredFrames => AvailableFrames + _retired.Count;
+
+    /// <summary>The frames that can be taken now, excluding the reserve. Negative while the reserve is in use.</summary>
+    public long AvailableFrames => _free.Count + FrameBudget - _allocatedFrames;
+
+    /// <summary>Bytes of native memory in use.</summary>
+    public long Bytes => _slabs.CommittedBytes + _table.RootBytes;
+
+    /// <summary>Takes an uninitialized frame, from the reserve if necessary. Returns false if there is none.</summary>
+    public bool TryTake(out long frame)
+    {
+        if (_free.TryPop(out frame))
+            return true;
+        if (_allocatedFrames == _framesMax)
+            return false;
+        _allocatedFrames++;
+        frame = _slabs.Take();
+        return true;
+    }
+
+    /// <summary>Gives the page table enough memory for one more entry. The table keeps that memory. Returns false if there is no frame.</summary>
+    public bool TryGrowTable()
+    {
+        while (!_table.HasFreeNodes)
+        {
+            if (!TryTake(out long frame))
+                return false;
+            _tableFrames++;
+            _table.AddNodeMemory((byte*)frame, _pageSizeBytes);
+        }
+        return true;
+    }
+
+    /// <summary>Frees a frame that no reader can access.</summary>
+    public void Free(long frame) => _free.Push(frame);
+
+    /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
+    public void Retire(long frame) => _retired.Enqueue(new RetiredMemory(frame, _readers.Epoch, false));
+
+    /// <summary>Queues a piece of the page table that was just unlinked, to be reused after the current accesses end.</summary>
+    public void RetireTableNode(long node) => _retired.Enqueue(new RetiredMemory(node, _readers.Epoch, true));
+
+    /// <summary>
+    /// Frees retired memory that was unlinked before the oldest running access began. A frame that an idle reader has pinned stays retired.
+    /// </summary>
+    public void FreeRetired()
+    {
+        if (_retired.Count == 0)
+            return;
+        if (_retired.Peek().Epoch == _readers.Epoch)
+            _readers.AdvanceEpoch();
+        long oldest = _readers.OldestAccessEpoch();
+        _readers.ListPinnedFrames(_pinned);       // read this second: a reader publishes its held frame before it ends its access
+        for (int i = _retired.Count; i > 0 && _retired.Peek().Epoch < oldest; i--)
+        {
+            RetiredMemory retired = _retired.Dequeue();
+            if (retired.IsTableNode)
+                _table.ReturnNode(retired.Memory);
+            else if (_pinned.Contains(retired.Memory))
+                Retire(retired.Memory);
+            else
+                Free(retired.Memory);
+        }
+    }
+
+    public void Dispose()
+    {
+        _slabs.Dispose();
+        _free.Clear();
+        _allocatedFrames = 0;
+    }
+}

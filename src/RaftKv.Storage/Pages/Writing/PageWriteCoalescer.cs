@@ -1,0 +1,44 @@
+using System.Runtime.InteropServices;
+
+namespace RaftKv.Storage.Pages;
+
+/// <summary>Combines consecutive pages into one write.</summary>
+internal sealed unsafe class PageWriteCoalescer(PageFile file, Action<uint, uint>? onWritten = null) : IDisposable
+{
+    private const int StagingBytes = 1 << 20;
+
+    private readonly byte* _staging = (byte*)NativeMemory.AlignedAlloc(StagingBytes, 4096);
+    private uint _first;
+    private int _count;
+
+    /// <summary>
+    /// Returns the buffer for a page, which must be filled before the next call. If the page is not adjacent to the staged pages, those are written
+    /// first.
+    /// </summary>
+    public NodePage Stage(uint page)
+    {
+        if (_count > 0 && (page != _first + _count || (_count + 1) * file.PageSizeBytes > StagingBytes))
+            Write();
+        if (_count == 0)
+            _first = page;
+        return new NodePage(_staging + (long)_count++ * file.PageSizeBytes);
+    }
+
+    /// <summary>Writes the staged pages, and reports each page and its checksum to the callback.</summary>
+    public void Write()
+    {
+        int count = _count;
+        _count = 0;
+        if (count == 0)
+            return;
+        var bytes = new ReadOnlySpan<byte>(_staging, count * file.PageSizeBytes);
+        file.Write(_first, bytes);
+        for (int i = 0; i < count; i++)
+            onWritten?.Invoke(_first + (uint)i, PageChecksum.Of(bytes.Slice(i * file.PageSizeBytes, file.PageSizeBytes)));
+    }
+
+    /// <summary>Discards the staged pages, of which the last may be incomplete.</summary>
+    public void Discard() => _count = 0;
+
+    public void Dispose() => NativeMemory.AlignedFree(_staging);
+}

@@ -1,0 +1,54 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>
+/// The store's write lock. It is held by a write transaction, or briefly by work that must exclude the writer. Sliced work yields to waiting threads.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
+internal sealed class StoreWriteLock
+{
+    private readonly SemaphoreSlim _semaphore = new(1, 1);
+    private int _waiting;
+    private int _acquisitions;
+
+    /// <summary>Acquires the lock. <see cref="Leave"/> releases it.</summary>
+    public void Enter()
+    {
+        Interlocked.Increment(ref _waiting);
+        _semaphore.Wait();
+        Interlocked.Decrement(ref _waiting);
+        Volatile.Write(ref _acquisitions, _acquisitions + 1);
+    }
+
+    public void Leave() => _semaphore.Release();
+
+    /// <summary>Runs slices until the work is done. It holds the lock during each slice, and yields between them.</summary>
+    /// <param name="slice">Does a small amount of work, and returns whether more remains.</param>
+    public void RunInSlices(Func<bool> slice)
+    {
+        for (bool hasMore = true; hasMore;)
+        {
+            YieldToWaiter();
+            Enter();
+            try
+            {
+                hasMore = slice();
+            }
+            finally
+            {
+                Leave();
+            }
+        }
+    }
+
+    /// <summary>
+    /// Waits until a waiting thread, if there is one, has acquired the lock. This keeps a caller that locks repeatedly from starving the others.
+    /// </summary>
+    public void YieldToWaiter()
+    {
+        int acquisitions = Volatile.Read(ref _acquisitions);
+        while (Volatile.Read(ref _waiting) > 0 && Volatile.Read(ref _acquisitions) == acquisitions)
+            Thread.Yield();
+    }
+}

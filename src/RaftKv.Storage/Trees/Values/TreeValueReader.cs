@@ -1,0 +1,82 @@
+using System.Buffers;
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>Reads a cell's value as it was put, from the cell, an overflow run or fragments, and decompresses it if necessary.</summary>
+/// <remarks>
+/// Reading fragments begins a new access of the reader (<see cref="PageReader.Pin"/>), so that a scan does not pin the pages of all its values. Spans
+/// that point into pages, including the cell itself, are invalid afterwards.
+/// </remarks>
+internal static class TreeValueReader
+{
+    public static int Length(ReadOnlySpan<byte> value, bool isOverflow) => isOverflow ? ValueReference.ReadFromEnd(value).Length : value.Length;
+
+    /// <exception cref="StorageCorruptException">The value is damaged. The destination's content must not be used.</exception>
+    public static void Copy(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> value, bool isOverflow, Span<byte> destination)
+    {
+        if (isOverflow)
+            Read(reader, trees[MetaPage.FragmentTree].Root, ValueReference.ReadFromEnd(value), destination);
+        else
+            value.CopyTo(destination);
+    }
+
+    /// <summary>Reads a value that is outside its cell, given the root of the fragment tree.</summary>
+    /// <inheritdoc cref="Copy" path="/exception"/>
+    public static void Read(PageReader reader, PagePointer fragmentRoot, ValueReference value, Span<byte> destination)
+    {
+        ReadOnlySpan<byte> firstFragment = value is { IsFragmented: true, StoredLength: > 0 }
+            ? ValueFragmentTree.Get(reader, fragmentRoot, value, 0)
+            : [];
+        if (!value.IsCompressed)
+        {
+            ReadStored(reader, fragmentRoot, value, firstFragment, destination[..value.StoredLength]);
+            return;
+        }
+        if (firstFragment.Length == value.StoredLength)
+        {
+            Decompress(reader.File, fragmentRoot, value, firstFragment, destination);
+            return;
+        }
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(value.StoredLength);
+        try
+        {
+            Span<byte> block = buffer.AsSpan(0, value.StoredLength);
+            ReadStored(reader, fragmentRoot, value, firstFragment, block);
+            Decompress(reader.File, fragmentRoot, value, block, destination);
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    /// <summary>Decompresses the stored bytes of a value.</summary>
+    /// <inheritdoc cref="Copy" path="/exception"/>
+    public static void Decompress(PageFile file, PagePointer fragmentRoot, ValueReference value, ReadOnlySpan<byte> block, Span<byte> destination)
+    {
+        if (Lz4BlockCodec.Instance.TryDecompress(block, destination[..value.Length]))
+            return;
+        string location = value.IsFragmented ? $"fragment position {value.Location}" : $"page {value.Overflow.Page}";
+        throw file.ReportCorruption(value.IsFragmented ? fragmentRoot.Page : value.Overflow.Page,
+            $"the compressed value at {location} is not an LZ4 block of {value.Length} bytes");
+    }
+
+    private static void ReadStored(
+        PageReader reader, PagePointer fragmentRoot, ValueReference value, ReadOnlySpan<byte> firstFragment, Span<byte> destination)
+    {
+        if (!value.IsFragmented)
+        {
+            reader.File.ReadOverflow(value.Overflow, destination);
+            return;
+        }
+        firstFragment.CopyTo(destination);
+        for (int copied = firstFragment.Length; copied < destination.Length;)
+        {
+            ReadOnlySpan<byte> fragment = ValueFragmentTree.Get(reader, fragmentRoot, value, copied);
+            fragment.CopyTo(destination[copied..]);
+            copied += fragment.Length;
+        }
+    }
+}

@@ -1,0 +1,60 @@
+using System.Runtime.InteropServices;
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>The page that a bulk load is filling on one level: its entries and their bytes.</summary>
+internal sealed unsafe class BulkLoadPageBuffer(int level, int pageSizeBytes) : IDisposable
+{
+    // The buffer's size in pages. Keys need more room here, because their common prefix is not removed. A full buffer ends the page early.
+    private const int BufferPages = 16;
+
+    private readonly TreeNodeEntry[] _entries = new TreeNodeEntry[pageSizeBytes / NodePage.SlotBytes];
+    private readonly byte* _buffer = (byte*)NativeMemory.Alloc((nuint)(BufferPages * pageSizeBytes));
+    private readonly int _cellHeaderBytes = level == 0 ? NodePage.LeafCellHeaderBytes : 0;
+    private int _count;
+    private int _used;
+    private int _bytes = NodePage.HeaderBytes;
+
+    public ReadOnlySpan<TreeNodeEntry> Entries => _entries.AsSpan(0, _count);
+
+    /// <summary>
+    /// The first entry, including its key's run reference. A branch does not store its first key, so that key moves up to the parent.
+    /// </summary>
+    public TreeNodeEntry First => _entries[0];
+
+    /// <summary>Appends an entry. Returns false if the page is full.</summary>
+    /// <param name="key">The inline part of the key.</param>
+    /// <param name="overflow">The reference to the key's overflow run, or empty.</param>
+    /// <param name="payload">Value, or child and summary.</param>
+    /// <param name="lengthAndFlag">Length of the value with the run flag; 0 in a branch.</param>
+    public bool TryAdd(ReadOnlySpan<byte> key, ReadOnlySpan<byte> overflow, ReadOnlySpan<byte> payload, int lengthAndFlag)
+    {
+        int length = key.Length + overflow.Length + payload.Length;
+        if (_count == _entries.Length || _used + length > BufferPages * pageSizeBytes)
+            return false;
+        byte* at = _buffer + _used;
+        key.CopyTo(new Span<byte>(at, key.Length));
+        overflow.CopyTo(new Span<byte>(at + key.Length, overflow.Length));
+        payload.CopyTo(new Span<byte>(at + key.Length + overflow.Length, payload.Length));
+        byte* overflowPointer = overflow.IsEmpty ? null : at + key.Length;
+        _entries[_count] = TreeNodeEntry.FromBytes(at, key.Length, overflowPointer, at + key.Length + overflow.Length, payload.Length, lengthAndFlag);
+        int bytes = _bytes + NodePage.SlotBytes + _cellHeaderBytes + length;
+        // The common prefix is stored once, so the entries may fit even if their sum exceeds a page.
+        if (bytes > pageSizeBytes && NodePageBuilder.Measure(_entries.AsSpan(0, _count + 1), level == 0) > pageSizeBytes)
+            return false;
+        _count++;
+        _used += length;
+        _bytes = bytes;
+        return true;
+    }
+
+    public void Clear()
+    {
+        _count = 0;
+        _used = 0;
+        _bytes = NodePage.HeaderBytes;
+    }
+
+    public void Dispose() => NativeMemory.Free(_buffer);
+}

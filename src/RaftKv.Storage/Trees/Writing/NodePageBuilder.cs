@@ -1,0 +1,145 @@
+using System.Runtime.InteropServices;
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>
+/// Packs sorted entries into a page, and stores their longest common prefix once. Each writer has its own instance, with scratch pages.
+/// </summary>
+internal sealed unsafe class NodePageBuilder : IDisposable
+{
+    private readonly int _pageSizeBytes;
+    private readonly byte* _scratch;
+
+    public NodePageBuilder(int pageSizeBytes, int scratchPages)
+    {
+        _pageSizeBytes = pageSizeBytes;
+        _scratch = (byte*)NativeMemory.Alloc((nuint)(pageSizeBytes * scratchPages));
+        Entries = new TreeNodeEntry[scratchPages * pageSizeBytes / NodePage.SlotBytes + scratchPages];
+    }
+
+    /// <summary>A buffer for the entries of as many pages as there are scratch pages, plus a few extra entries.</summary>
+    public TreeNodeEntry[] Entries { get; }
+
+    /// <summary>Lists a page's entries in <see cref="Entries"/>, and returns the end index. They are valid until the page changes.</summary>
+    public int CollectEntries(NodePage page, int start)
+    {
+        int count = page.Count;
+        for (int i = 0; i < count; i++)
+            Entries[start + i] = TreeNodeEntry.FromPage(page, i);
+        return start + count;
+    }
+
+    /// <summary>Writes the payload of a branch's entry.</summary>
+    public static void WriteChild(byte* payload, PagePointer pointer, long summary)
+    {
+        ((uint*)payload)[0] = pointer.Page;
+        ((uint*)payload)[1] = pointer.Checksum;
+        ((long*)payload)[1] = summary;
+    }
+
+    /// <summary>Returns the size that the entries would have as one page. It may exceed the page size.</summary>
+    public static int Measure(ReadOnlySpan<TreeNodeEntry> entries, bool isLeaf)
+    {
+        int prefixLength = SharedPrefixLength(entries, isLeaf);
+        int cellHeader = isLeaf ? NodePage.LeafCellHeaderBytes : 0;
+        int bytes = NodePage.HeaderBytes + prefixLength;
+        for (int i = 0; i < entries.Length; i++)
+            bytes += NodePage.SlotBytes + cellHeader + StoredLength(entries[i], i, prefixLength, isLeaf) + entries[i].PayloadLength;
+        return bytes;
+    }
+
+    /// <summary>Writes the entries into <paramref name="page"/>, which may be the page they come from.</summary>
+    public void Build(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint number, int level, long transaction)
+    {
+        BuildInScratch(0, entries, number, level, transaction);
+        CopyFromScratch(0, page);
+    }
+
+    /// <summary>Writes the entries into a scratch page. Use it to rebuild several pages that exchange entries.</summary>
+    public NodePage BuildInScratch(int scratchPage, ReadOnlySpan<TreeNodeEntry> entries, uint number, int level, long transaction)
+        => Write(new NodePage(_scratch + scratchPage * _pageSizeBytes), entries, number, level, transaction);
+
+    /// <summary>Writes the entries into a page that stores none of them.</summary>
+    public NodePage Write(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint number, int level, long transaction)
+    {
+        bool isLeaf = level == 0;
+        int prefixLength = SharedPrefixLength(entries, isLeaf);
+        page.Initialize(number, isLeaf ? PageKind.Leaf : PageKind.Branch, level, transaction, _pageSizeBytes);
+        if (prefixLength > 0)
+        {
+            int offset = _pageSizeBytes - prefixLength;
+            entries[^1].CopyKey(page.Start + offset, prefixLength);
+            page.PrefixOffset = offset;
+            page.PrefixLength = prefixLength;
+            page.CellsStart = offset;
+        }
+        if (isLeaf)
+            WriteLeafCells(page, entries, prefixLength);
+        else
+            WriteBranchCells(page, entries, prefixLength);
+        page.Count = entries.Length;
+        page.ClearGap();
+        return page;
+    }
+
+    /// <summary>Copies a prepared scratch page to its destination.</summary>
+    public void CopyFromScratch(int scratchPage, NodePage page)
+        => Buffer.MemoryCopy(_scratch + scratchPage * _pageSizeBytes, page.Start, _pageSizeBytes, _pageSizeBytes);
+
+    private static void WriteLeafCells(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, int prefixLength)
+    {
+        int slotsEnd = NodePage.HeaderBytes + entries.Length * NodePage.SlotBytes;
+        int offset = page.CellsStart;
+        for (int i = 0; i < entries.Length; i++)
+        {
+            ref readonly TreeNodeEntry entry = ref entries[i];
+            int keyBytes = entry.StoredKeyLength(prefixLength);
+            offset -= NodePage.LeafCellHeaderBytes + keyBytes + entry.PayloadLength;
+            Invariant.Check(offset >= slotsEnd);
+            byte* suffix = page.Start + offset + NodePage.LeafCellHeaderBytes;
+            *(ushort*)(page.Start + offset) = (ushort)entry.ValueLengthAndFlag;
+            page.SetSlot(i, entry.CopyStoredKey(prefixLength, suffix), entry.IsLongKey, offset);
+            entry.CopyPayload(suffix + keyBytes);
+        }
+        page.CellsStart = offset;
+    }
+
+    private static void WriteBranchCells(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, int prefixLength)
+    {
+        int slotsEnd = NodePage.HeaderBytes + entries.Length * NodePage.SlotBytes;
+        int offset = page.CellsStart;
+        for (int i = 0; i < entries.Length; i++)
+        {
+            ref readonly TreeNodeEntry entry = ref entries[i];
+            int keyBytes = StoredLength(entry, i, prefixLength, isLeaf: false);
+            offset -= NodePage.BranchCellHeaderBytes + keyBytes;
+            Invariant.Check(offset >= slotsEnd);
+            byte* suffix = page.Start + offset + NodePage.BranchCellHeaderBytes;
+            entry.Payload.CopyTo(new Span<byte>(page.Start + offset, NodePage.BranchCellHeaderBytes));
+            page.SetSlot(i, keyBytes > 0 ? entry.CopyStoredKey(prefixLength, suffix) : default, entry.IsLongKey && keyBytes > 0, offset);
+        }
+        page.CellsStart = offset;
+    }
+
+    private static int StoredLength(in TreeNodeEntry entry, int index, int prefixLength, bool isLeaf)
+        => !isLeaf && index == 0 ? 0 : entry.StoredKeyLength(prefixLength);
+
+    private static int SharedPrefixLength(ReadOnlySpan<TreeNodeEntry> entries, bool isLeaf)
+    {
+        int first = isLeaf ? 0 : 1;
+        if (entries.Length - first < 1)
+            return 0;
+        int shared = TreeNodeEntry.CommonPrefixLength(entries[first], entries[^1]);
+        if (shared <= TreeLimits.LongKeyInlineBytesMin - NodePage.LongKeySuffixBytesMin)
+            return shared;
+        foreach (ref readonly TreeNodeEntry entry in entries[first..])
+        {
+            if (entry.IsLongKey)
+                shared = Math.Min(shared, entry.InlineLength - NodePage.LongKeySuffixBytesMin);
+        }
+        return shared;
+    }
+
+    public void Dispose() => NativeMemory.Free(_scratch);
+}

@@ -1,0 +1,96 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>Rebalances a path after deletions: drops empty pages, merges underfull pages and removes single-child roots.</summary>
+/// <remarks>A page that is less than half full is merged with a sibling if the result is at most seven eighths full.</remarks>
+internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder builder, TreePath path)
+{
+    private readonly TreeNodeEntry[] _entries = builder.Entries;
+
+    /// <summary>Rebalances from the leaf upward, after an entry was removed from the leaf.</summary>
+    public void RebalanceFromLeaf()
+    {
+        int depth = path.Depth;
+        while (depth > 0 && TryDropOrMerge(depth))
+            depth--;
+        if (depth == 0)
+            CollapseRoot();
+    }
+
+    /// <summary>Rebalances the whole path, after any of its pages shrank. Only the root may be empty.</summary>
+    public void RebalancePath()
+    {
+        for (int depth = path.Depth; depth > 0; depth--)
+            TryDropOrMerge(depth);
+        CollapseRoot();
+    }
+
+    // Drops or merges one page. Returns true if its parent lost a slot.
+    private bool TryDropOrMerge(int depth)
+    {
+        NodePage page = path.Page(depth);
+        NodePage parent = path.Page(depth - 1);
+        int index = path.Index(depth - 1);
+        if (page.Count > 0)
+            return page.UsedBytes(pageSizeBytes) < pageSizeBytes / 2 && TryMerge(page, parent, index);
+        path.Transaction.Free(page.Number, page.Transaction);
+        RemoveChild(path.Transaction, parent, index);
+        return true;
+    }
+
+    /// <summary>
+    /// Removes a child from a branch, and frees the overflow run of the separator that disappears. Removing the first child drops the second child's
+    /// separator.
+    /// </summary>
+    public static void RemoveChild(TreeTransaction transaction, NodePage branch, int index)
+    {
+        int separatorIndex = Math.Max(index, 1);
+        if (separatorIndex < branch.Count)
+            transaction.FreeKeyOverflow(branch, separatorIndex);
+        branch.Remove(index);
+    }
+
+    private void CollapseRoot()
+    {
+        NodePage page = path.Transaction.Reader.Get(path.Root.Root);
+        while (page.Count == 0 || (!page.IsLeaf && page.Count == 1))
+        {
+            PagePointer next = page.Count == 0 ? PagePointer.None : page.Child(0);
+            path.Transaction.Free(page.Number, page.Transaction);
+            path.Root = path.Root with { Root = next };
+            if (next.IsNone)
+                return;
+            page = path.Transaction.Reader.Get(next);
+        }
+    }
+
+    private bool TryMerge(NodePage page, NodePage parent, int index)
+        => (index + 1 < parent.Count && TryMerge(page, parent, index, index + 1))
+        || (index > 0 && TryMerge(page, parent, index, index - 1));
+
+    // Merges a sibling into the page. The result uses the left page's slot in the parent.
+    private bool TryMerge(NodePage page, NodePage parent, int index, int neighbourIndex)
+    {
+        NodePage neighbour = path.Transaction.Reader.Get(parent.Child(neighbourIndex));
+        int leftIndex = Math.Min(index, neighbourIndex);
+        (NodePage left, NodePage right) = leftIndex == index ? (page, neighbour) : (neighbour, page);
+        int middle = builder.CollectEntries(left, 0);
+        int count = builder.CollectEntries(right, middle);
+        if (!page.IsLeaf)
+            _entries[middle] = _entries[middle].WithKey(TreeNodeEntry.FromPage(parent, leftIndex + 1));
+        var entries = new ReadOnlySpan<TreeNodeEntry>(_entries, 0, count);
+        if (NodePageBuilder.Measure(entries, page.IsLeaf) > pageSizeBytes - pageSizeBytes / 8)
+            return false;
+        builder.Build(page, entries, page.Number, page.Level, path.Transaction.Number);
+        if (!page.IsLeaf)
+            path.Transaction.BranchesNeedingChecksums.Add(page.Number);
+        path.Transaction.Free(neighbour.Number, neighbour.Transaction);
+        parent.SetChild(leftIndex, new PagePointer(page.Number, 0));
+        parent.SetSummary(leftIndex, page.Summarize());
+        if (page.IsLeaf)
+            path.Transaction.FreeKeyOverflow(parent, leftIndex + 1);
+        parent.Remove(leftIndex + 1);
+        return true;
+    }
+}

@@ -1,0 +1,153 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>
+/// Deletes a range of keys from a tree. Subtrees inside the range are dropped whole, and their leaves are read only if they reference overflow runs.
+/// The pages at the two edges are then merged with their siblings.
+/// </summary>
+internal sealed class TreeRangeDeleter(NodePageBuilder builder, TreePath path, TreeNodeMerger merger)
+{
+    // Two rounds are needed, because the edges' parents may have to merge before their children can.
+    private const int RebalanceRounds = 2;
+
+    private TreeTransaction _transaction = null!;
+    private bool _keepsOverflowPages;
+
+    /// <summary>Deletes the keys from an inclusive start to an exclusive end, or to the last key if the range is open.</summary>
+    /// <returns>The number of deleted keys.</returns>
+    public long Delete(
+        TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isUnbounded, bool keepsOverflowPages)
+    {
+        _transaction = transaction;
+        _keepsOverflowPages = keepsOverflowPages;
+        TreeRoot originalRoot = transaction.Trees[tree];
+        if (originalRoot.Root.IsNone)
+            return 0;
+        transaction.Reader.Pin();
+        PagePointer pointer = originalRoot.Root;
+        Remove(ref pointer, new Bounds(from, false, to, isUnbounded));
+        ref TreeRoot root = ref transaction.Trees[tree];
+        NodePage page = transaction.Reader.Get(pointer);
+        root = new TreeRoot(pointer, page.EntryCount());
+        if (page.Count == 0)
+        {
+            transaction.Free(pointer.Page, page.Transaction);
+            root = default;
+        }
+        for (int round = 0; round < RebalanceRounds && !root.Root.IsNone; round++)
+        {
+            path.Descend(transaction, tree, from);
+            merger.RebalancePath();
+            if (isUnbounded || root.Root.IsNone)
+                continue;
+            path.Descend(transaction, tree, to);
+            merger.RebalancePath();
+        }
+        return originalRoot.Count - root.Count;
+    }
+
+    // The bounds of the range within a page. An open bound means that the range continues in the sibling.
+    private readonly ref struct Bounds(ReadOnlySpan<byte> from, bool isOpenLeft, ReadOnlySpan<byte> to, bool isOpenRight)
+    {
+        public ReadOnlySpan<byte> From { get; } = from;
+
+        public bool IsOpenLeft => isOpenLeft;
+
+        public ReadOnlySpan<byte> To { get; } = to;
+
+        public bool IsOpenRight => isOpenRight;
+    }
+
+    // Removes the range from a subtree, and leaves its root page writable and possibly empty. No page address is kept across a pin.
+    private void Remove(ref PagePointer pointer, Bounds bounds)
+    {
+        NodePage page = _transaction.MakeWritable(ref pointer);
+        PageFile file = _transaction.Reader.File;
+        if (page.IsLeaf)
+        {
+            RemoveEntries(page, bounds.IsOpenLeft ? 0 : page.LowerBound(bounds.From, file, out _),
+                bounds.IsOpenRight ? page.Count : page.LowerBound(bounds.To, file, out _));
+            return;
+        }
+        int first = bounds.IsOpenLeft ? -1 : page.FindChild(bounds.From, file);
+        int last = bounds.IsOpenRight ? page.Count : page.FindChild(bounds.To, file);
+        if (first == last)
+        {
+            RemoveFromChild(pointer, first, bounds);
+            return;
+        }
+        DropChildren(pointer, first + 1, last);
+        if (!bounds.IsOpenRight)
+            RemoveFromChild(pointer, first + 1, new Bounds(bounds.From, true, bounds.To, false));
+        if (!bounds.IsOpenLeft)
+            RemoveFromChild(pointer, first, new Bounds(bounds.From, false, bounds.To, true));
+    }
+
+    private void RemoveFromChild(PagePointer branch, int index, Bounds bounds)
+    {
+        PagePointer child = _transaction.Reader.Get(branch).Child(index);
+        Remove(ref child, bounds);
+        NodePage page = _transaction.Reader.Get(branch);
+        NodePage childPage = _transaction.Reader.Get(child);
+        page.SetChild(index, child);
+        page.SetSummary(index, childPage.Summarize());
+        if (childPage.Count > 0)
+            return;
+        _transaction.Free(child.Page, childPage.Transaction);
+        TreeNodeMerger.RemoveChild(_transaction, page, index);
+    }
+
+    private void RemoveEntries(NodePage leaf, int from, int to)
+    {
+        for (int i = from; i < to; i++)
+            FreeOverflowData(leaf, i);
+        int count = builder.CollectEntries(leaf, 0);
+        builder.Entries.AsSpan(to, count - to).CopyTo(builder.Entries.AsSpan(from));
+        int remaining = count - Math.Max(0, to - from);
+        builder.Build(leaf, builder.Entries.AsSpan(0, remaining), leaf.Number, 0, _transaction.Number);
+    }
+
+    private void DropChildren(PagePointer branch, int from, int to)
+    {
+        NodePage page = _transaction.Reader.Get(branch);
+        int level = page.Level - 1;
+        var dropped = new List<(PagePointer Page, bool IsRunFree)>(to - from);
+        for (int i = from; i < to; i++)
+        {
+            dropped.Add((page.Child(from), page.HasNoOverflow(from)));
+            TreeNodeMerger.RemoveChild(_transaction, page, from);
+        }
+        foreach ((PagePointer child, bool hasNoOverflow) in dropped)
+            Drop(child, level, hasNoOverflow);
+    }
+
+    private void Drop(PagePointer pointer, int level, bool hasNoOverflow)
+    {
+        if (level == 0 && (hasNoOverflow || !_transaction.HasOverflowData))
+        {
+            _transaction.FreeWithoutReading(pointer.Page);
+            return;
+        }
+        _transaction.Reader.Pin();
+        NodePage page = _transaction.Reader.Get(pointer);
+        Invariant.Check(page.Level == level);
+        _transaction.Free(pointer.Page, page.Transaction);
+        var children = new List<(PagePointer Page, bool IsRunFree)>(page.IsLeaf ? 0 : page.Count);
+        for (int i = 0; i < page.Count; i++)
+        {
+            FreeOverflowData(page, i);
+            if (!page.IsLeaf)
+                children.Add((page.Child(i), page.HasNoOverflow(i)));
+        }
+        foreach ((PagePointer child, bool childHasNoOverflow) in children)
+            Drop(child, level - 1, childHasNoOverflow);
+    }
+
+    private void FreeOverflowData(NodePage page, int index)
+    {
+        _transaction.FreeKeyOverflow(page, index);
+        if (!_keepsOverflowPages && page.IsLeaf)
+            _transaction.FreeValue(page.GetValueReference(index));
+    }
+}

@@ -1,0 +1,201 @@
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Storage.Wal;
+
+/// <summary>Reads all files of a log and reports their content, without changing them.</summary>
+/// <remarks>
+/// The writer switches segments in an order that makes every crash recognizable. It durably prepares the next segment, durably seals the current
+/// segment, and only then writes to the next. An unsealed segment is therefore the last in use, any file after it was only prepared, and a sealed
+/// segment must be followed by a valid file.
+/// </remarks>
+internal sealed class LogRecoveryReader : IDisposable
+{
+    private readonly SortedDictionary<long, CandidateSegmentFile> _candidates = [];
+    private readonly WalReplayer _replay = new();
+    private readonly bool _readsAhead;
+
+    /// <summary>Opens the files of a log.</summary>
+    /// <param name="directory">The directory.</param>
+    /// <param name="readsAhead">Whether to read the next segment ahead on a background thread.</param>
+    public LogRecoveryReader(IStorageDirectory directory, bool readsAhead)
+    {
+        _readsAhead = readsAhead;
+        try
+        {
+            foreach (string name in directory.List())
+            {
+                if (SegmentHeader.TryParseFileName(name, out long sequence))
+                    _candidates.Add(sequence, CandidateSegmentFile.Open(directory, name, sequence));
+            }
+        }
+        catch
+        {
+            Dispose();
+            throw;
+        }
+    }
+
+    public IEnumerable<CandidateSegmentFile> Candidates => _candidates.Values;
+
+    /// <summary>Whether the log has no files, or only a first segment whose preparation was interrupted by a crash.</summary>
+    public bool IsNew => _candidates.Count == 0
+        || (_candidates.Count == 1 && _candidates.TryGetValue(1, out CandidateSegmentFile? only) && only.IsPartlyCreated);
+
+    /// <summary>The readable segments that the log still needs, in order. New records are appended to the last one.</summary>
+    public List<Segment> Segments { get; } = [];
+
+    /// <summary>The scan of each of the <see cref="Segments"/>.</summary>
+    public List<SegmentScanResult> Scans { get; } = [];
+
+    /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
+    public long OldestSegment { get; private set; }
+
+    public SortedDictionary<long, WalGroupIndex> Groups => _replay.Groups;
+
+    public List<WalDamage> Damage => _replay.Damage.ToList();
+
+    public List<long> GroupsWithPossibleLoss => _replay.GroupsWithPossibleLoss;
+
+    public WalTornTail? TornTail =>
+        Scans.Count > 0 && Scans[^1].IsTorn
+            ? new WalTornTail(Segments[^1].Name, Scans[^1].EndOffset, Math.Max(Scans[^1].TornWriteEnd - Scans[^1].EndOffset, RecordHeader.Bytes))
+            : null;
+
+    /// <summary>The header checksum of the last record before the last segment; 0 if there is only one segment.</summary>
+    public uint SealChecksum => Scans.Count > 1 ? Scans[^2].LastChecksum : 0;
+
+    public void Dispose()
+    {
+        foreach (CandidateSegmentFile candidate in _candidates.Values)
+            candidate.Dispose();
+    }
+
+    /// <summary>Reads the segments needed and replays them.</summary>
+    /// <param name="progress">Called before each segment with its file name, the number of segments read, and the total.</param>
+    /// <exception cref="StorageCorruptException">The end of the log cannot be determined.</exception>
+    /// <exception cref="WalFormatException">A file belongs to another log or has a later format.</exception>
+    public void Read(Action<WalProgress>? progress)
+    {
+        CheckFormat();
+        (OldestSegment, long latest) = FindSegmentRange();
+        _replay.OldestSegment = OldestSegment;
+        for (long sequence = OldestSegment; sequence <= latest; sequence++)
+        {
+            progress?.Invoke(new WalProgress(SegmentHeader.FileName(sequence), (int)(sequence - OldestSegment), (int)(latest - OldestSegment + 1)));
+            if (sequence < latest)
+                StartReadAhead(sequence + 1);
+            ReadSegment(sequence, isLast: sequence == latest);
+        }
+
+        if (Scans[^1].IsSealed)
+            ReadPreparedSegment(latest + 1);
+        if (Scans[^1].HasUnreadableEnd)
+            throw new StorageCorruptException(Segments[^1].Name, Scans[^1].EndOffset, "the device cannot read the end of the log");
+    }
+
+    private void ReadSegment(long sequence, bool isLast)
+    {
+        string name = SegmentHeader.FileName(sequence);
+        if (!_candidates.TryGetValue(sequence, out CandidateSegmentFile? candidate))
+        {
+            const string description = "the segment is missing, although the log continues after it";
+            _replay.Damage.Add(WalDamageKind.MissingSegment, name, 0, 0, description, lossIsKnown: false);
+            return;
+        }
+
+        if (candidate.Damage is { } damage)
+        {
+            _replay.Damage.Add(damage.Kind, name, damage.Offset, damage.Bytes, damage.What, lossIsKnown: false);
+            return;
+        }
+
+        Segment segment = new(candidate.Header, candidate.File);
+        SegmentScanResult scan = candidate.ReadRecords();
+        if (BreaksChecksumChain(sequence, scan))
+        {
+            const string description = "the segment does not follow the one before";
+            _replay.Damage.Add(WalDamageKind.Records, name, SegmentHeader.HeaderAreaBytes, 0, description, lossIsKnown: false);
+        }
+
+        Segments.Add(segment);
+        Scans.Add(scan);
+        _replay.Apply(segment, scan);
+        if (isLast || scan.IsSealed)
+            return;
+        long remainingBytes = candidate.Header.FileBytes - scan.EndOffset;
+        _replay.Damage.Add(
+            WalDamageKind.Records, name, scan.EndOffset, remainingBytes, "the segment is truncated, although a later segment is in use", false);
+    }
+
+    private void StartReadAhead(long sequence)
+    {
+        if (_readsAhead && _candidates.TryGetValue(sequence, out CandidateSegmentFile? candidate) && candidate.IsValid)
+            candidate.StartReadAhead();
+    }
+
+    /// <summary>Whether a segment's start record and the previous segment's seal are both intact, but do not match.</summary>
+    private bool BreaksChecksumChain(long sequence, SegmentScanResult scan)
+    {
+        if (Segments.Count == 0 || Segments[^1].Header.Sequence != sequence - 1 || !Scans[^1].IsSealed || scan.Records.Count == 0)
+            return false;
+        ScannedRecord first = scan.Records[0];
+        return first.Header.Type == RecordType.SegmentStart && first.Header.Tag != Scans[^1].LastChecksum;
+    }
+
+    /// <summary>Reads the segment after a sealed last segment. It was prepared but has not been used yet.</summary>
+    private void ReadPreparedSegment(long sequence)
+    {
+        string name = SegmentHeader.FileName(sequence);
+        if (!_candidates.TryGetValue(sequence, out CandidateSegmentFile? candidate))
+            throw new StorageCorruptException(name, 0, "the segment is missing, although the previous segment refers to it");
+        if (candidate.Damage is { } damage)
+            throw new StorageCorruptException(name, damage.Offset, damage.What);
+        Segments.Add(new Segment(candidate.Header, candidate.File));
+        Scans.Add(candidate.ReadRecords());
+    }
+
+    private void CheckFormat()
+    {
+        CandidateSegmentFile? first = null;
+        foreach (CandidateSegmentFile candidate in _candidates.Values)
+        {
+            if (candidate.Damage is { Kind: WalDamageKind.NewerFormat } damage)
+                throw new WalFormatException(damage);
+            if (!candidate.IsValid)
+                continue;
+            first ??= candidate;
+            if (candidate.Header.LogIdentity == first.Header.LogIdentity)
+                continue;
+            const string description = "the segment belongs to a different log than the previous segments";
+            throw new WalFormatException(new WalDamage(WalDamageKind.ForeignSegment, candidate.File.Name, 0, 0, description, [], false));
+        }
+    }
+
+    /// <summary>Returns the sequence numbers of the oldest segment that is still needed, and of the newest segment that has records.</summary>
+    private (long Oldest, long Latest) FindSegmentRange()
+    {
+        long latest = 0;
+        foreach (CandidateSegmentFile candidate in _candidates.Values.Reverse())
+        {
+            if (!candidate.IsValid)
+                continue;
+            // If this segment is unused, the log ends in the previous segment, so read that ahead.
+            if (candidate.LooksUnused)
+                StartReadAhead(candidate.Sequence - 1);
+            if (!candidate.ReadRecords().WasWrittenTo)
+                continue;
+            latest = Math.Max(latest, candidate.Sequence);
+            if (candidate.ReadRecords().OldestSegment is > 0 and long oldest)
+                return (oldest, latest);
+        }
+
+        CandidateSegmentFile first = _candidates.Values.First();
+        if (latest > 0)
+            return (first.Sequence, latest);
+        if (first.Damage is { } damage)
+            throw new StorageCorruptException(damage.File, damage.Offset, damage.What);
+        if (first.Sequence != 1)
+            throw new StorageCorruptException(SegmentHeader.FileName(first.Sequence - 1), 0, "the segment is missing");
+        return (1, 1);
+    }
+}

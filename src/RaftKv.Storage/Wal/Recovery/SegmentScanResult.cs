@@ -1,0 +1,70 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>An intact record. Only state records keep their payload, because recovery needs no others.</summary>
+internal readonly record struct ScannedRecord(long Offset, RecordHeader Header, byte[]? Payload);
+
+/// <summary>A range of a segment whose records are damaged.</summary>
+/// <param name="Offset">The first byte.</param>
+/// <param name="EndOffset">The offset of the next intact record, or the end of the file.</param>
+/// <param name="IntactHeader">The record's header, if only its payload is damaged.</param>
+/// <param name="RecordsBefore">The number of intact records before the range.</param>
+internal readonly record struct DamagedRange(long Offset, long EndOffset, RecordHeader? IntactHeader, int RecordsBefore);
+
+/// <summary>What is in one segment file.</summary>
+internal sealed class SegmentScanResult
+{
+    /// <summary>The records of whole batches, in order.</summary>
+    public required List<ScannedRecord> Records { get; init; }
+
+    /// <summary>The damaged ranges that are followed by acknowledged records, in order.</summary>
+    public required List<DamagedRange> DamagedRanges { get; init; }
+
+    /// <summary>Where the next record goes.</summary>
+    public required long EndOffset { get; init; }
+
+    /// <summary>The header checksum of the last record, damaged or not; the seed when there is none.</summary>
+    public required uint LastChecksum { get; init; }
+
+    /// <summary>The end of the bytes that could be mistaken for records of an unfinished write.</summary>
+    public required long TornWriteEnd { get; init; }
+
+    /// <summary>Whether a write was cut short after <see cref="EndOffset"/>.</summary>
+    public required bool IsTorn { get; init; }
+
+    /// <summary>
+    /// Whether a read error occurred at <see cref="EndOffset"/> or where the last incomplete batch ends. The unreadable bytes may hold a durable
+    /// record.
+    /// </summary>
+    public required bool HasUnreadableEnd { get; init; }
+
+    /// <summary>Whether the segment was ever written to, even if none of its records is intact.</summary>
+    public bool WasWrittenTo => Records.Count > 0 || DamagedRanges.Count > 0;
+
+    /// <summary>Whether the segment's start block is intact. It lists all groups, so any other group had no earlier records.</summary>
+    public bool HasIntactStartRecords
+    {
+        get
+        {
+            int firstBatchEnd = Records.FindIndex(record => record.Header.EndsBatch);
+            return firstBatchEnd >= 0 && Records[0].Header.Type == RecordType.SegmentStart
+                && DamagedRanges.TrueForAll(range => range.RecordsBefore > firstBatchEnd);
+        }
+    }
+
+    public bool IsSealed => Records.Count > 0 && Records[^1].Header.Type == RecordType.Seal;
+
+    /// <summary>The oldest segment needed, according to the latest record that specifies it. 0 if no record does.</summary>
+    public long OldestSegment
+    {
+        get
+        {
+            for (int i = Records.Count - 1; i >= 0; i--)
+            {
+                if (Records[i].Header.Type is RecordType.Oldest or RecordType.SegmentStart)
+                    return Records[i].Header.Index;
+            }
+
+            return 0;
+        }
+    }
+}

@@ -1,0 +1,201 @@
+using System.Security.Cryptography;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Storage.Wal;
+
+/// <summary>
+/// Prepares segment files, and recycles those that are no longer needed. One segment is prepared at a time, concurrently with other calls.
+/// </summary>
+internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions options)
+{
+    private const string DamagedCopySuffix = ".damaged";
+    private const int CopyBufferBytes = 1 << 20;
+
+    private readonly Lock _gate = new();
+    private readonly List<string> _spares = [];
+    private readonly HashSet<string> _damagedFiles = [];
+    private volatile bool _isLowOnSpace;
+
+    /// <inheritdoc cref="WriteAheadLog.IsLowOnSpace"/>
+    public bool IsLowOnSpace => _isLowOnSpace;
+
+    /// <summary>The files of earlier segments are deleted when they are released, instead of being reused.</summary>
+    public long FirstReusableSegment { get; private set; }
+
+    /// <summary>Forgets the spare files, and keeps no segment up to the given one as a spare.</summary>
+    public void StopReusing(long through)
+    {
+        lock (_gate)
+        {
+            FirstReusableSegment = through + 1;
+            _spares.Clear();
+        }
+    }
+
+    /// <summary>Durably deletes the segment files outside an inclusive range. They must be closed, and must not be spares.</summary>
+    public void DeleteSegmentsOutside(long first, long last) =>
+        directory.DeleteAll(name => SegmentHeader.TryParseFileName(name, out long sequence) && (sequence < first || sequence > last));
+
+    /// <summary>Marks a damaged file to be deleted instead of reused, because the device may have caused the damage.</summary>
+    public void MarkDamaged(string name)
+    {
+        lock (_gate)
+            _damagedFiles.Add(name);
+    }
+
+    /// <summary>Keeps an unneeded file for reuse as a segment. It deletes a damaged, erased or surplus file.</summary>
+    public void RecycleOrDelete(string name)
+    {
+        bool isReusable;
+        lock (_gate)
+        {
+            isReusable = !_damagedFiles.Remove(name) && string.CompareOrdinal(name, SegmentHeader.FileName(FirstReusableSegment)) >= 0;
+            if (isReusable && _spares.Count < options.SpareSegmentsMax)
+            {
+                _spares.Add(name);
+                return;
+            }
+        }
+
+        try
+        {
+            directory.Delete(name);
+        }
+        catch (StorageIoException error) when (IsBusy(error))
+        {
+            // The file stays, as it would after a crash at this point. A damaged file is left for the next open to handle.
+            lock (_gate)
+            {
+                if (isReusable)
+                    _spares.Insert(0, name);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Creates a segment whose name, header and space are durable. A reused file keeps its old records, but the new seed invalidates them.
+    /// </summary>
+    /// <exception cref="StorageFullException">The disk is full. The log is unchanged, and the call can be retried.</exception>
+    public Segment Prepare(long identity, long sequence, long neededBytes)
+    {
+        string name = SegmentHeader.FileName(sequence);
+        IStorageFile file = OpenForReuse(name);
+        try
+        {
+            long length = Math.Max(options.SegmentBytes, (neededBytes + SegmentHeader.HeaderAreaBytes - 1) & -SegmentHeader.HeaderAreaBytes);
+            if (file.Length != length)
+                file.SetLength(length);
+            _isLowOnSpace = directory.MeasureFreeBytes() < 2 * options.SegmentBytes;
+            SegmentHeader header = new(identity, sequence, length);
+            byte[] area = new byte[SegmentHeader.HeaderAreaBytes + RecordHeader.Bytes];
+            header.Write(area.AsSpan(0, SegmentHeader.HeaderAreaBytes));
+            file.Write(0, area);
+            FlushNewSegment(file);
+            directory.Flush();
+            return new Segment(header, file);
+        }
+        catch (StorageFullException)
+        {
+            // Delete the file. Otherwise the next attempt would choose it over a spare file, and run out of space again.
+            file.Dispose();
+            directory.Delete(name);
+            throw;
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Copies a file to a name that the log ignores, unless that copy already exists.</summary>
+    /// <returns>The copy's name; null when there is no such file.</returns>
+    public string? CopyDamagedFile(string name)
+    {
+        string copyName = name + DamagedCopySuffix;
+        if (directory.Exists(copyName) || !directory.Exists(name))
+            return directory.Exists(copyName) ? copyName : null;
+        string temporaryName = copyName + ".new";
+        using (IStorageFile from = directory.Open(name))
+        using (IStorageFile to = TemporaryFile.Create(directory, temporaryName))
+        {
+            BadSectorTolerantReader reader = new(from);
+            byte[] buffer = new byte[CopyBufferBytes];
+            for (long offset = 0; offset < from.Length; offset += CopyBufferBytes)
+            {
+                Span<byte> part = buffer.AsSpan(0, (int)Math.Min(CopyBufferBytes, from.Length - offset));
+                reader.Read(offset, part);
+                to.Write(offset, part);
+            }
+            to.Flush();
+        }
+        TemporaryFile.Commit(directory, temporaryName, copyName, overwrite: false);
+        return copyName;
+    }
+
+    /// <inheritdoc cref="WriteAheadLog.DeleteDamaged"/>
+    public IReadOnlyList<string> DeleteDamaged() => directory.DeleteAll(static name => name.Contains(DamagedCopySuffix, StringComparison.Ordinal));
+
+    public static long GenerateIdentity()
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(long)];
+        RandomNumberGenerator.Fill(bytes);
+        return BitConverter.ToInt64(bytes);
+    }
+
+    // Flushes a new segment. Some file systems report a full disk only at the flush, as NFS does for quotas. That failure is recoverable, because the
+    // file has no needed data and is not written again.
+    private static void FlushNewSegment(IStorageFile file)
+    {
+        try
+        {
+            file.Flush();
+        }
+        catch (StorageFailedException error) when (error.InnerException is StorageFullException full)
+        {
+            throw new StorageFullException(full.Message, error);
+        }
+    }
+
+    private IStorageFile OpenForReuse(string name)
+    {
+        string? spare;
+        lock (_gate)
+        {
+            bool exists = directory.Exists(name);
+            if (exists)
+                _spares.Remove(name);
+            spare = exists ? name : _spares.LastOrDefault();
+        }
+
+        if (spare == name)
+            return directory.Open(name);
+        return spare is not null && TryTakeSpare(spare, name) ? directory.Open(name) : directory.Create(name);
+    }
+
+    // Renames a spare file, or returns false if another program, such as a backup agent, has it open. The caller then creates a new file, and the
+    // busy spare is tried last in future.
+    private bool TryTakeSpare(string spare, string name)
+    {
+        bool isTaken = true;
+        try
+        {
+            directory.RenameNew(spare, name);
+        }
+        catch (StorageIoException error) when (IsBusy(error))
+        {
+            isTaken = false;
+        }
+
+        lock (_gate)
+        {
+            _spares.Remove(spare);
+            if (!isTaken)
+                _spares.Insert(0, spare);
+        }
+
+        return isTaken;
+    }
+
+    private static bool IsBusy(StorageIoException error) => error.InnerException is { } cause && RetryingFileOperations.IsBusy(cause);
+}

@@ -1,0 +1,71 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>
+/// Group commit without timers. A caller writes immediately if no write is in flight. Otherwise it waits, and the first waiting caller then writes
+/// for all of them.
+/// </summary>
+/// <remarks>The queue is bounded by the number of appending threads, because each of them blocks.</remarks>
+internal sealed class GroupCommitQueue(Func<long> writeBytesMax, Action<List<WalAppendRequest>> commit)
+{
+    private readonly object _gate = new();
+    private readonly Queue<WalAppendRequest> _waiting = new();
+    private readonly List<WalAppendRequest> _currentBatch = [];
+    private bool _busy;
+
+    /// <summary>Returns when the request has an outcome, whichever thread wrote it.</summary>
+    public void Submit(WalAppendRequest request)
+    {
+        bool isWriter;
+        lock (_gate)
+        {
+            isWriter = !_busy;
+            _busy = true;
+            _waiting.Enqueue(request);
+        }
+
+        if (isWriter || request.WaitUntilDoneOrPromoted())
+            CommitAsWriter(request);
+    }
+
+    private void CommitAsWriter(WalAppendRequest writerRequest)
+    {
+        WalAppendRequest? successor = null;
+        try
+        {
+            DequeueBatch();
+            Invariant.Check(_currentBatch[0] == writerRequest);
+            commit(_currentBatch);
+        }
+        finally
+        {
+            WalAppendRequest[] done = [.. _currentBatch];
+            lock (_gate)
+            {
+                _currentBatch.Clear();
+                _busy = _waiting.TryPeek(out successor);
+            }
+
+            successor?.PromoteToWriter();
+            foreach (WalAppendRequest request in done)
+            {
+                if (request != writerRequest)
+                    request.Complete();
+            }
+        }
+    }
+
+    private void DequeueBatch()
+    {
+        long remainingBytes = writeBytesMax();
+        lock (_gate)
+        {
+            do
+            {
+                WalAppendRequest request = _waiting.Dequeue();
+                _currentBatch.Add(request);
+                remainingBytes -= request.Batch.EncodedBytes;
+            }
+            while (_waiting.TryPeek(out WalAppendRequest? next) && next.Batch.EncodedBytes <= remainingBytes);
+        }
+    }
+}

@@ -1,0 +1,155 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>
+/// The end of the log: writes encoded records where the last write ended and flushes them. Used by one writer at a time.
+/// </summary>
+internal sealed class LogTailWriter
+{
+    // The largest write that triggers WriteZerosAhead. Larger writes amortize the cost of new blocks on their own.
+    private const int ShortWriteBytesMax = 16 << 10;
+
+    private static readonly byte[] Zeros = new byte[128 << 10];
+
+    private long _dirtyEnd;
+
+    // The file has never been written beyond this offset.
+    private long _writtenEnd;
+
+    public LogTailWriter(RecoveredLog recovered)
+    {
+        Segment = recovered.Segments[^1];
+        Position = recovered.EndOffset;
+        LastChecksum = recovered.LastChecksum;
+        HasStartRecords = recovered.HasStartRecords;
+        SealChecksum = recovered.SealChecksum;
+        _dirtyEnd = recovered.TornWriteEnd;
+        _writtenEnd = Segment.File.WrittenEnd;
+    }
+
+    public Segment Segment { get; private set; }
+
+    public long Position { get; private set; }
+
+    public uint LastChecksum { get; private set; }
+
+    /// <summary>Whether the segment's start records, which repeat the groups' states, have been written.</summary>
+    public bool HasStartRecords { get; private set; }
+
+    /// <summary>The header checksum of the seal of the segment before.</summary>
+    public uint SealChecksum { get; private set; }
+
+    /// <summary>Whether every byte that was written is durable.</summary>
+    public bool IsFlushed => _dirtyEnd <= Position;
+
+    /// <summary>Bytes of records that still fit, with room kept for the seal and the zero header after it.</summary>
+    public long FreeBytes => Segment.Header.FileBytes - Position - (2 * RecordHeader.Bytes);
+
+    /// <summary>Zeroes the remains of an unfinished write, so that they can never be read as the continuation of a later write.</summary>
+    public void ZeroTornWrite()
+    {
+        if (_dirtyEnd <= Position)
+            return;
+        long end = Math.Min(_dirtyEnd + RecordHeader.Bytes, Segment.Header.FileBytes);
+        for (long offset = Position; offset < end; offset += Zeros.Length)
+            Segment.File.Write(offset, Zeros.AsSpan(0, (int)Math.Min(Zeros.Length, end - offset)));
+        Segment.File.Flush();
+        _dirtyEnd = Position;
+    }
+
+    /// <summary>
+    /// Fills in the fields that depend on the tail: each record's link to the previous checksum, its offset and checksum, and the end-of-batch flags.
+    /// </summary>
+    /// <param name="records">Encoded records of whole batches.</param>
+    /// <param name="batchEnds">Offsets in <paramref name="records"/> after the last record of each batch, ascending.</param>
+    /// <param name="pending">Counts the groups' records.</param>
+    /// <param name="start">Where the records begin in their write.</param>
+    /// <param name="lastChecksum">The header checksum of the preceding record.</param>
+    /// <returns>The header checksum of the last record.</returns>
+    public uint FinalizeHeaders(Span<byte> records, List<int> batchEnds, PendingGroupStates pending, int start, uint lastChecksum)
+    {
+        int batch = 0;
+        for (int offset = 0; offset < records.Length;)
+        {
+            Span<byte> record = records[offset..];
+            RecordHeader header = RecordHeader.Read(record);
+            int next = offset + header.RecordSize;
+            bool endsBatch = next == batchEnds[batch];
+            batch += endsBatch ? 1 : 0;
+            bool isCounted = header.Type is RecordType.Entry or RecordType.State or RecordType.Repair;
+            (uint entries, uint states) = isCounted ? pending.CountRecord(header.Type, header.Group) : (header.EntryCounter, header.StateCounter);
+            header = header with
+            {
+                PreviousChecksum = lastChecksum,
+                OffsetInWrite = start + offset,
+                EntryCounter = entries,
+                StateCounter = states,
+                Flags = endsBatch ? header.Flags | RecordFlags.EndOfBatch : header.Flags & ~RecordFlags.EndOfBatch,
+            };
+            header.Write(record);
+            lastChecksum = RecordHeader.WriteChecksum(record, Segment.Header.ChecksumSeed, Position + start + offset);
+            offset = next;
+        }
+
+        return lastChecksum;
+    }
+
+    /// <summary>Writes stamped records and makes them durable.</summary>
+    /// <param name="recordsAndZeros">The records and a zero header after them, which the next write overwrites.</param>
+    /// <param name="lastChecksum">What <see cref="FinalizeHeaders"/> returned.</param>
+    public void Commit(ReadOnlySpan<byte> recordsAndZeros, uint lastChecksum)
+    {
+        Write(0, recordsAndZeros);
+        if (recordsAndZeros.Length <= ShortWriteBytesMax && _dirtyEnd > _writtenEnd)
+            WriteZerosAhead();
+        Commit(recordsAndZeros.Length - RecordHeader.Bytes, lastChecksum);
+    }
+
+    /// <summary>Writes one part of a group of records that are flushed together; see <see cref="Commit(int, uint)"/>.</summary>
+    /// <param name="start">The part's offset within the whole write.</param>
+    /// <param name="records">Stamped records. The last part ends with a zero header.</param>
+    public void Write(int start, ReadOnlySpan<byte> records)
+    {
+        // A write begins where nothing is left of a failed one, and its parts have no gaps.
+        Invariant.Check(start == 0 ? IsFlushed : _dirtyEnd == Position + start);
+        _dirtyEnd = Position + start + records.Length;
+        Segment.File.Write(Position + start, records);
+    }
+
+    /// <summary>Makes what was written durable.</summary>
+    /// <param name="length">The total size of the written records.</param>
+    /// <param name="lastChecksum">The header checksum of the last record.</param>
+    public void Commit(int length, uint lastChecksum)
+    {
+        Segment.File.Flush();
+        Position += length;
+        _dirtyEnd = Position;
+        LastChecksum = lastChecksum;
+        HasStartRecords = true;
+    }
+
+    /// <summary>Durably seals this segment, and switches to the next, which is already prepared.</summary>
+    public void SealAndSwitchTo(Segment next, PendingGroupStates pending)
+    {
+        Invariant.Check(HasStartRecords && next.Header.Sequence == Segment.Header.Sequence + 1);
+        ZeroTornWrite();
+        WalBatch seal = new();
+        seal.Add(RecordType.Seal, 0, next.Header.Sequence, 0, 0, []);
+        uint lastChecksum = FinalizeHeaders(seal.EncodedWithTerminator[..seal.EncodedBytes], [seal.EncodedBytes], pending, 0, LastChecksum);
+        Commit(seal.EncodedWithTerminator, lastChecksum);
+        SealChecksum = lastChecksum;
+        Segment = next;
+        Position = SegmentHeader.HeaderAreaBytes;
+        LastChecksum = next.Header.ChecksumSeed;
+        HasStartRecords = false;
+        _dirtyEnd = Position;
+        _writtenEnd = next.File.WrittenEnd;
+    }
+
+    // Writes zeros ahead of the tail. The first write to preallocated space changes the file's block map, so its flush needs an extra device request
+    // or journal commit. Zeroing ahead pays that cost once for many flushes. Reused segments do not need it.
+    private void WriteZerosAhead()
+    {
+        _writtenEnd = Math.Min(_dirtyEnd + Zeros.Length, Segment.Header.FileBytes);
+        Segment.File.Write(_dirtyEnd, Zeros.AsSpan(0, (int)(_writtenEnd - _dirtyEnd)));
+    }
+}

@@ -1,0 +1,65 @@
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>
+/// The backup environment of a simulated cluster: the target, the members' wall clocks, and the ledger of the states that the cluster really had.
+/// </summary>
+internal sealed class BackupEnvironment
+{
+    public const int FullBackupsKept = 2;
+
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan FullBackupInterval = TimeSpan.FromSeconds(3);
+
+    private readonly DateTimeOffset _start;
+    private readonly SplittableRandom _random;
+
+    public BackupEnvironment(SimulatedCluster cluster, SimulatedBackupTarget target, ExpectedStateLedger ledger, DateTimeOffset start)
+    {
+        (Cluster, Target, Ledger, _start, _random) = (cluster, target, ledger, start, cluster.Random.Fork("backups"));
+        cluster.Checks.OnCommitted = ledger.Add;
+    }
+
+    public SimulatedCluster Cluster { get; }
+
+    public SimulatedBackupTarget Target { get; }
+
+    public ExpectedStateLedger Ledger { get; }
+
+    /// <summary>The true time of day.</summary>
+    public DateTimeOffset Now => _start.AddMicroseconds(Cluster.NowMicros);
+
+    /// <summary>The error of each member's wall clock.</summary>
+    public SortedDictionary<NodeId, TimeSpan> ClockOffsets { get; } = [];
+
+    public Func<SimulatedNode, bool> IsTrusted { get; init; } = static _ => true;
+
+    public bool IsClockCorrect(SimulatedNode node) => ClockOffsets.GetValueOrDefault(node.Id) == TimeSpan.Zero;
+
+    /// <summary>The options for a member's current process.</summary>
+    public BackupOptions CreateOptions(SimulatedNode node) => new()
+    {
+        Target = new SimulatedBackupConnection(this, node, _random),
+        Interval = Interval,
+        FullInterval = FullBackupInterval,
+        Keep = FullBackupsKept,
+        Timeout = TimeSpan.FromSeconds(1),
+    };
+
+    /// <summary>The clock of a member's current process.</summary>
+    public TimeProvider CreateClock(SimulatedNode node) => new WallClock(this, node.Id, node.Requests!.Time);
+
+    private sealed class WallClock(BackupEnvironment environment, NodeId member, TimeProvider processClock) : TimeProvider
+    {
+        public override long TimestampFrequency => processClock.TimestampFrequency;
+
+        public override long GetTimestamp() => processClock.GetTimestamp();
+
+        public override DateTimeOffset GetUtcNow() => environment.Now + environment.ClockOffsets.GetValueOrDefault(member);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            processClock.CreateTimer(callback, state, dueTime, period);
+    }
+}

@@ -1,0 +1,175 @@
+using System.Globalization;
+using RaftKv.Backups;
+using RaftKv.Objects;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>The part of a random scenario that concerns backups.</summary>
+/// <remarks>
+/// Its steps are clients' actions that begin with <c>backup</c>:
+/// <code>
+/// on seeks|streams [keys] members save backups, to a target whose streams can seek or not; see SimulatedBackupKeys
+/// target fault millis     see SimulatedBackupTarget.Fault
+/// archive                 the target archives all full backups
+/// clock hours millis      the member's wall clock is wrong
+/// check [samples], drill  see RestoreChecker and DisasterRecoveryScenario.RunRestoreDrill
+/// user, cache, ...        see BackupWorkloadActions
+/// </code>
+/// </remarks>
+internal sealed class BackupWorkload
+{
+    private static readonly string[] TargetFaults = ["refuses", "hangs", "drops", "garbles", "throttles", "locks", "interrupts"];
+    private static readonly int[] ClockErrorHours = [2, 60 * 24, -2, -60 * 24];
+
+    private readonly Workload _workload;
+    private readonly SplittableRandom _random;
+    private readonly SortedDictionary<NodeId, ReplicatedObject<CommandCounter>> _counters = [];
+    private int _activeFaults;
+    private bool _areObjectsIntact = true;
+
+    public BackupWorkload(Workload workload, bool canSeek, string? keyMode, int sessionsMax)
+    {
+        (_workload, _random) = (workload, workload.Cluster.Random.Fork("restores"));
+        DateTimeOffset start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        SimulatedBackupTarget target = new(workload.Cluster.Random.Fork("target")) { CanSeek = canSeek, Keys = new(keyMode) };
+        Environment = new BackupEnvironment(workload.Cluster, target, new ExpectedStateLedger(null, sessionsMax), start)
+        {
+            IsTrusted = node => workload.CreateTrustTracker(node).IsTrusted,
+        };
+    }
+
+    public BackupEnvironment Environment { get; }
+
+    /// <summary>Adds backup steps to some scenarios, mostly to those whose build supports backups from the start.</summary>
+    public static Scenario AddBackupSteps(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("backups");
+        if (!random.Chance(scenario.Build == SimulatedBuilds.Last ? 0.7 : 0.1))
+            return scenario;
+        SplittableRandom encryption = new SplittableRandom(scenario.Seed).Fork("encryption");
+        string keyMode = encryption.Chance(0.6) ? $" {SimulatedBackupKeys.Modes[encryption.Next(SimulatedBackupKeys.Modes.Count)]}" : "";
+        List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}{keyMode}"), .. scenario.Steps];
+        void Add(double perSecond, Func<FormattableString> nextAction)
+        {
+            for (int remaining = (int)(random.NextDouble() + (perSecond * scenario.RunMicros / 1e6)); remaining > 0; remaining--)
+            {
+                string client = FormattableString.Invariant($"b{steps.Count} {1 + random.Next(scenario.Members)}");
+                steps.Add(new(1 + random.Next(scenario.RunMicros - 1), $"do {client} {FormattableString.Invariant(nextAction())}"));
+            }
+        }
+        double RandomRate(double perSecond) => random.Chance(0.5) ? perSecond * random.NextDouble() : 0;
+
+        Add(2 + (8 * random.NextDouble()), () => $"backup {BackupWorkloadActions.PickRandom(random)}");
+        Add(RandomRate(1), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
+        Add(RandomRate(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
+        Add(RandomRate(2), () => $"compact {0}");
+        Add(RandomRate(0.1), () => $"backup {"drill"}");
+        Add(0.1, () => $"backup {"check"}");
+        Add(RandomRate(0.05), () => $"backup {"archive"}");
+        return scenario.With([.. steps.OrderBy(static step => step.AtMicros)]);
+    }
+
+    public void RunAction(string[] words, SimulatedNode node, KeyValueStore store, SplittableRandom random)
+    {
+        switch (words)
+        {
+            case ["target", var fault, var millis]:
+                Environment.Target.Fault = fault;
+                ScheduleFaultEnd(millis, () => Environment.Target.Fault = null);
+                break;
+            case ["clock", var hours, var millis]:
+                Environment.ClockOffsets[node.Id] = TimeSpan.FromHours(int.Parse(hours, CultureInfo.InvariantCulture));
+                ScheduleFaultEnd(millis, () => Environment.ClockOffsets.Remove(node.Id));
+                break;
+            case ["archive"]:
+                foreach (SimulatedBackupFile full in Environment.Target.Files.Values.Where(static file => file.Name is { IsFull: true }))
+                    Environment.Target.Archive(full);
+                break;
+            case ["check"]:
+                new RestoreChecker(Environment, random).CheckAll(samples: 1);
+                break;
+            case ["check", var samples]:
+                new RestoreChecker(Environment, random).CheckAll(int.Parse(samples, CultureInfo.InvariantCulture));
+                break;
+            case ["drill"]:
+                DisasterRecoveryScenario.RunRestoreDrill(Environment, random);
+                break;
+            default:
+                // The write's result is irrelevant, because the ledger records what was committed.
+                _workload.FailRunOnError(WriteAsync(words[0], node, store, random));
+                break;
+        }
+    }
+
+    /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted.</summary>
+    public void UpdateObjectIntegrity() => _areObjectsIntact &= Environment.Cluster.Nodes.All(Environment.IsTrusted);
+
+    public void Close(NodeId member)
+    {
+        if (_counters.Remove(member, out ReplicatedObject<CommandCounter>? counter))
+            counter.Dispose();
+    }
+
+    /// <summary>Whether everything is saved. That must happen some time after the last fault, if the cluster's format supports backups.</summary>
+    public bool IsFullySaved()
+    {
+        if (Environment.Target.HasCorruptState || Environment.Cluster.Leader is not { IsWorking: true } leader
+            || leader.Driver!.Status.Configuration.Identity == 0)
+            return _activeFaults == 0;
+        try
+        {
+            using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
+            BackupState state = BackupState.Read(view);
+            Environment.Target.Keys.RequireOnlyCurrentKey(state, Environment.Target);
+            return _activeFaults == 0 && state is { LastFullBackup: { } full, Failure: null, HasMixedKeys: false }
+                && state.LastGoodRevision == view.Revision
+                && state.ErasedRevision >= Machine.ErasureRecord.Read(view).Revision
+                && Environment.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
+        }
+        catch (StorageException)
+        {
+            // A leader whose store is damaged is about to be replaced.
+            return false;
+        }
+    }
+
+    /// <summary>Throws if the Restore property is violated.</summary>
+    public void Verify()
+    {
+        if (!_workload.HasEverDiverged && Environment.Ledger.RevisionErasedBeforeBackup is { } revision)
+            throw new SimulationException($"Restore: an erasure compacted revision {revision} before it was backed up.");
+        new RestoreChecker(Environment, _random).CheckAll(samples: 4);
+        using DisasterRecoveryScenario scenario = new(Environment, _random, _areObjectsIntact);
+        scenario.Run();
+    }
+
+    private void ScheduleFaultEnd(string millis, Action end)
+    {
+        _activeFaults++;
+        Environment.Cluster.Events.ScheduleAfter(1000 * long.Parse(millis, CultureInfo.InvariantCulture), () =>
+        {
+            _activeFaults--;
+            end();
+        });
+    }
+
+    private async Task WriteAsync(string action, SimulatedNode node, KeyValueStore store, SplittableRandom random)
+    {
+        ResponseTrustTracker trust = _workload.CreateTrustTracker(node);
+        ReplicatedObject<CommandCounter> Open() =>
+            _counters.TryGetValue(node.Id, out ReplicatedObject<CommandCounter>? open) ? open : _counters[node.Id] = CommandCounter.Open(store);
+        try
+        {
+            await BackupWorkloadActions.RunAsync(action, store, Open, random).InPlace();
+        }
+        catch (Exception error) when (error is RaftKvException or ObjectDisposedException || (!trust.IsTrusted && error is not FormatException))
+        {
+            // Failures are expected, because members stop and restart.
+        }
+    }
+}

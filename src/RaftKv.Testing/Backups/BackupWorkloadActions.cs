@@ -1,0 +1,57 @@
+using System.Text;
+using RaftKv.Objects;
+using RaftKv.Raft;
+using RaftKv.Records;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>The writes that backups treat specially: users and other records, cache entries, leases, and a replicated object.</summary>
+internal static class BackupWorkloadActions
+{
+    /// <summary>Old values of these keys are dropped if they begin with <see cref="CacheValuePrefix"/>.</summary>
+    public const string CacheKeyPrefix = "~cache/";
+
+    public const string CacheValuePrefix = "c";
+
+    private static readonly string[] ActionNames = ["user", "record", "cache", "cache", "grant", "command", "command", "snapshot"];
+
+    public static string PickRandom(SplittableRandom random) => ActionNames[random.Next(ActionNames.Length)];
+
+    public static async Task RunAsync(string action, KeyValueStore store, Func<ReplicatedObject<CommandCounter>> getCounter, SplittableRandom random)
+    {
+        string number = FormattableString.Invariant($"{random.Next(1000)}");
+        switch (action)
+        {
+            case "user" or "record":
+                RecordChange change = new()
+                {
+                    Name = action == "user" ? "etcd/auth" : $"record/{number[^1]}",
+                    Value = Encoding.ASCII.GetBytes(number),
+                    IsDeletion = random.Chance(0.2),
+                };
+                await store.Records.ChangeAsync([change]).InPlace();
+                break;
+            case "cache":
+                // Declare the cache prefix at random, so that it may come before or after the first entries.
+                if (random.Chance(0.5))
+                    await store.DropOldValuesAsync(Encoding.ASCII.GetBytes(CacheKeyPrefix), Encoding.ASCII.GetBytes(CacheValuePrefix)).InPlace();
+                await store.PutAsync(
+                    CacheKeyPrefix + "entry", random.Next(4) switch { 0 => "", 1 => number, _ => CacheValuePrefix + number }).InPlace();
+                break;
+            case "grant":
+                long lease = (await store.Leases.GrantAsync(TimeSpan.FromMilliseconds(1000 + random.Next(1000))).InPlace()).Id;
+                await store.PutAsync("~leased/" + number, "", new PutOptions { Lease = lease }).InPlace();
+                if (random.Chance(0.5))
+                    await store.Leases.RevokeAsync(lease).InPlace();
+                break;
+            case "command":
+                await getCounter().ExecuteAsync(CommandCounter.Increment).InPlace();
+                break;
+            case "snapshot":
+                await getCounter().SnapshotAsync().InPlace();
+                break;
+            default:
+                throw new FormatException($"'{action}' is not a valid backup scenario action.");
+        }
+    }
+}

@@ -1,0 +1,99 @@
+using RaftKv.Backups;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>Every state that a cluster has had. They are computed by applying its committed commands one at a time to a fault-free store.</summary>
+/// <param name="initialFile">The store's initial file, or null for an empty store.</param>
+/// <param name="sessionsMax">The cluster's session limit, which determines whether some commands are applied.</param>
+internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax = SessionTable.SessionsMax) : ICommandResults
+{
+    public static readonly MvccOptions StoreOptions = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, ReserveBytes = 0 };
+
+    private readonly List<Command> _commands = [];
+    private readonly List<StoreState> _states = [];
+    private readonly HashSet<BackupFileName> _savedBackups = [];
+    private DateTimeOffset? _lastSuccessTime;
+    private (long Erased, long Compacted) _previousRevisions;
+    private long? _revisionErasedBeforeBackup;
+    private int _replayedCount = -1;
+
+    /// <summary>The states, oldest first.</summary>
+    public IReadOnlyList<StoreState> States => Replay()._states;
+
+    /// <summary>The files that the cluster has reported as saved.</summary>
+    public IReadOnlySet<BackupFileName> SavedBackups => Replay()._savedBackups;
+
+    /// <summary>The first revision that an erasure compacted although the backups could still have saved it, or null.</summary>
+    public long? RevisionErasedBeforeBackup => Replay()._revisionErasedBeforeBackup;
+
+    public void Add(Command command)
+    {
+        if (_commands.Count == 0 || _commands[^1].Position.Index < command.Position.Index)
+            _commands.Add(command);
+    }
+
+    /// <summary>Returns the ledger for a copy of the cluster's directory that is taken now.</summary>
+    public ExpectedStateLedger Copy()
+    {
+        ExpectedStateLedger copy = new(initialFile, sessionsMax);
+        copy._commands.AddRange(_commands);
+        return copy;
+    }
+
+    bool ICommandResults.IsAwaited(int position) => false;
+
+    void ICommandResults.Set(int position, ReadOnlyMemory<byte> result)
+    {
+    }
+
+    private ExpectedStateLedger Replay()
+    {
+        if (_replayedCount == _commands.Count)
+            return this;
+        using MemoryDirectory directory = new();
+        if (initialFile is not null)
+        {
+            using IStorageFile file = directory.Create(MvccStore.FileName);
+            file.Write(0, initialFile);
+        }
+        using KeyValueStateMachine machine = new(directory, StoreOptions, wakesWatchesInline: true) { SessionsMax = sessionsMax };
+        for (int next = 0; next <= _commands.Count; next++)
+        {
+            if (next > 0)
+                machine.Apply([_commands[next - 1]], this);
+            if (next > _replayedCount)
+                RecordState(machine);
+        }
+        _replayedCount = _commands.Count;
+        return this;
+    }
+
+    private void RecordState(KeyValueStateMachine machine)
+    {
+        using MvccReadTransaction view = machine.Store.BeginRead();
+        long index = machine.Applied.Index.Value;
+        // Leases that expire together get one revision each.
+        for (long revision = _states is [.., var last] ? last.Revision + 1 : view.Revision; revision < view.Revision; revision++)
+        {
+            // Jump over the billion revisions that a restore skips.
+            revision = Math.Max(revision, view.CompactedRevision);
+            if (revision < view.Revision)
+                _states.Add(StoreState.Read(view, index, revision));
+        }
+        _states.Add(StoreState.Read(view, index));
+        BackupState backups = BackupState.Read(view);
+        if (backups is { LastChangeFile: { } saved, LastFullBackup: { } full } && backups.LastGoodTime != _lastSuccessTime)
+            _savedBackups.UnionWith([saved, full]);
+        _lastSuccessTime = backups.LastGoodTime;
+        long erased = machine.Erasure.Revision;
+        // A chain of files offers no restore points until its full backup is saved, and none after a gap.
+        long? newest = backups.LastChangeFile is { } file && _savedBackups.Contains(file) ? file.Revision : null;
+        if (erased > _previousRevisions.Erased && newest >= _previousRevisions.Compacted && newest < erased)
+            _revisionErasedBeforeBackup ??= newest + 1;
+        _previousRevisions = (erased, view.CompactedRevision);
+    }
+}

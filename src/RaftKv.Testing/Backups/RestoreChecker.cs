@@ -1,0 +1,223 @@
+using RaftKv.Backups;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>
+/// Checks the Restore property: every revision or time that the catalog offers restores exactly the state that the cluster had then. A restore may be
+/// refused only if a file is damaged or incomplete, or the request is ambiguous.
+/// </summary>
+/// <param name="environment">The cluster whose backups are checked.</param>
+/// <param name="random">Chooses the samples.</param>
+internal sealed class RestoreChecker(BackupEnvironment environment, SplittableRandom random)
+{
+    private SimulatedBackupTarget Target => environment.Target;
+
+    private IEnumerable<SimulatedBackupFile> ChangesFiles => Target.Files.Values.Where(static file => file.Name is { IsFull: false });
+
+    /// <summary>The newest file that the cluster has reported as saved.</summary>
+    private SimulatedBackupFile? NewestSavedFile =>
+        Target.AllWrittenFiles.Where(file => IsReportedAsSaved(file) && !file.Name!.IsFull).MaxBy(static file => file.AppliedIndex);
+
+    /// <summary>The options that select this cluster's backup history, or null before its first backup.</summary>
+    public RestoreOptions? OwnHistoryOptions =>
+        NewestSavedFile is { } file ? new() { Target = Target, History = BackupFileName.Describe(file.Name!.History) } : null;
+
+    /// <summary>Checks the newest state, the restore window, and some revisions and times.</summary>
+    public void CheckAll(int samples)
+    {
+        if (Target.HasCorruptState || OwnHistoryOptions is not { } ownOptions)
+            return;
+        SimulatedBackupFile? garbled = Target.AllWrittenFiles.Find(file => file.IsGarbled && IsReportedAsSaved(file));
+        Require(garbled is null, $"{garbled?.Name} was reported as saved, although the backup target stored a corrupt copy.");
+        CheckNewest(mayBeAmbiguous: true);
+        BackupRange[] ranges = [.. BuildReport().Ranges.Where(range => range.History == ownOptions.History)];
+        SimulatedBackupFile[] files =
+            [.. ChangesFiles.Where(file => file.Name!.History == NewestSavedFile!.Name!.History).OrderBy(static file => file.AppliedIndex)];
+        // Require only a quarter of the window, because clocks may run twice as fast, and every failover counts as one backup interval.
+        CheckRetentionWindow(fraction: 0.25);
+        for (int sample = 0; sample < samples && ranges.Length > 0; sample++)
+        {
+            BackupRange range = ranges[random.Next(ranges.Length)];
+            CheckRevision(ownOptions with { Revision = range.FirstRevision + random.Next(range.LastRevision - range.FirstRevision + 1) }, files);
+            CheckTime(ownOptions with { Time = files[random.Next(files.Length)].Time.AddMilliseconds(5) }, files);
+        }
+        CheckTime(ownOptions with { Time = environment.Now.AddMilliseconds(5) }, files);
+    }
+
+    /// <summary>
+    /// Checks that a restore without a revision gives what the cluster saved last, and never the state of a drill or an abandoned copy.
+    /// </summary>
+    public void CheckNewest(bool mayBeAmbiguous)
+    {
+        if (Target.HasCorruptState || NewestSavedFile is not { } newest)
+            return;
+        try
+        {
+            RestorePoint point = FindRestorePoint(new RestoreOptions { Target = Target });
+            SimulatedBackupFile file = FileOf(point);
+            Require(
+                file.Ledger == environment.Ledger || file == newest, $"{file.Name} was chosen as the latest backup, but another cluster saved it.");
+            bool isUnfinished = !Target.Files.Values.Any(other => other.Name is { IsFull: true } full && full.History == newest.Name!.History);
+            Require(
+                file.AppliedIndex >= newest.AppliedIndex || (isUnfinished && point.Warning is not null),
+                $"{file.Name} was chosen as the latest backup, although {newest.Name} was saved later.");
+            Compare(point);
+        }
+        catch (RaftKvException refusal)
+        {
+            bool listsBoth = refusal.Message.Contains("several clusters", StringComparison.Ordinal)
+                && refusal.Message.Contains(OwnHistoryOptions!.History!, StringComparison.Ordinal);
+            Require((mayBeAmbiguous && listsBoth) || IsCausedByBadFile(refusal), $"Restoring the latest backup failed: {refusal.Message}");
+        }
+    }
+
+    /// <summary>Checks that retention keeps every state for at least the given share of the restore window.</summary>
+    public void CheckRetentionWindow(double fraction)
+    {
+        TimeSpan minimumAge = fraction * (BackupEnvironment.FullBackupsKept - 1) * BackupEnvironment.FullBackupInterval;
+        SimulatedBackupFile? deleted = Target.AllWrittenFiles.Find(
+            file => file.DeletedAt - file.Time < minimumAge && IsReportedAsSaved(file) && !IsChangesFileLost(file));
+        Require(deleted is null, $"{deleted?.Name} was deleted {(deleted?.DeletedAt - deleted?.Time)?.TotalSeconds} s after it was saved, which is "
+            + "earlier than the backup retention allows.");
+    }
+
+    public RestorePoint FindRestorePoint(RestoreOptions options) =>
+        RestorePoint.Find(options, new InstantScheduler(environment.Now, random), null, Target.Keys.CreateRestoreKeys(), default);
+
+    public BackupReport BuildReport() =>
+        BackupReport.Examine(
+            new BackupReader(Target, new InstantScheduler(environment.Now, random), null, default) { Keys = Target.Keys.CreateRestoreKeys() }, null);
+
+    /// <summary>Compares a restored store with the state that the cluster had.</summary>
+    public void Compare(RestorePoint point, MvccStore restored)
+    {
+        using MvccReadTransaction view = restored.BeginRead();
+        StoreState actual = StoreState.Read(view, 0);
+        environment.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Restore);
+        SimulatedBackupFile file = FileOf(point);
+        bool isFileEnd = point.Revision == file.Name!.Revision;
+        StoreState[] states = [.. file.Ledger.States.Where(state => state.Revision == point.Revision && state.Index <= file.AppliedIndex)];
+        string context = $"Revision {point.Revision} from {file.Name}";
+        Require(states.Length > 0, $"{context} never existed.");
+        foreach (string key in states[^1].Keys.Keys.Union(actual.Keys.Keys))
+        {
+            (string Value, string Facts) expected = states[^1].Keys.GetValueOrDefault(key), actualEntry = actual.Keys.GetValueOrDefault(key);
+            // A cache entry's value may have left the history before it was saved.
+            bool mayBeMissing = !isFileEnd && key.StartsWith(BackupWorkloadActions.CacheKeyPrefix, StringComparison.Ordinal)
+                && (expected.Value?.StartsWith(BackupWorkloadActions.CacheValuePrefix, StringComparison.Ordinal) == true
+                    || (expected.Value == "" && !HasSameWriterAsParent(file)));
+            Require(expected == actualEntry
+                || (mayBeMissing && actualEntry.Value is null), $"{context} has {key} = {actualEntry}, but the cluster had {expected}.");
+        }
+        foreach ((long lease, long remaining) in actual.LeaseRemainingMillis.Where(
+            pair => states[^1].Leases == actual.Leases || states[^1].HasKeysWithLease(pair.Key)))
+        {
+            Require(remaining >= states[^1].LeaseRemainingMillis[lease],
+                $"{context} restores lease {lease} with {remaining} ms remaining, but the lease had {states[^1].LeaseRemainingMillis[lease]} ms.");
+        }
+        foreach (long lease in states[^1].LeaseRemainingMillis.Keys.Where(
+            lease => states[^1].HasKeysWithLease(lease) && actual.HasKeysWithLease(lease)))
+        {
+            Require(
+                actual.LeaseTtlMillis[lease] == states[^1].LeaseTtlMillis[lease], $"{context} restores lease {lease} with a different time to live.");
+        }
+        if (isFileEnd || HasSameWriterAsParent(file))
+        {
+            Require(
+                states.Any(state => (!isFileEnd || state == states[^1])
+                    && (state.Leases ?? actual.Leases, state.Records, state.Settings) == (actual.Leases, actual.Records, actual.Settings)),
+                $"{context} has leases [{actual.Leases}] and records [{actual.Records} {actual.Settings}], "
+                + $"but the cluster had [{states[^1].Leases}] and [{states[^1].Records} {states[^1].Settings}].");
+            return;
+        }
+        // Also accept the file's final records: a restarted leader cannot know that a record was changed and changed back between two files.
+        Require(
+            states.Any(state => state.Records == actual.Records)
+                || file.Ledger.States.Last(state => state.Index <= file.AppliedIndex).Records == actual.Records,
+            $"{context} has records [{actual.Records}], but the cluster had [{states[^1].Records}].");
+    }
+
+    private static void Require(bool condition, string violation)
+    {
+        if (!condition)
+            throw new SimulationException($"Restore: {violation}");
+    }
+
+    private bool IsReportedAsSaved(SimulatedBackupFile file) => file.Name is { } name && environment.Ledger.SavedBackups.Contains(name);
+
+    // A full backup cannot be restored without the changes file that has its ID. If a fault removed that file, the backup may be deleted early.
+    private bool IsChangesFileLost(SimulatedBackupFile file) => file.Name is { IsFull: true } full && Target.AllWrittenFiles.Exists(changes =>
+        changes is { Name: { IsFull: false } name, DeletedAt: null } && name.Id == full.Id && !Target.Files.ContainsValue(changes));
+
+    private SimulatedBackupFile FileOf(RestorePoint point) => Target.Files[point.File];
+
+    // Whether one leader wrote both this file and its parent in one term, and so saw every change in between.
+    private bool HasSameWriterAsParent(SimulatedBackupFile file) =>
+        Target.AllWrittenFiles.Exists(
+            parent => parent.Name is { IsFull: false } name && name.Id == file.Name!.ParentId && parent.Writer == file.Writer);
+
+    // Whether a missing or unusable file justifies the refusal. On an undamaged target, that can only be a full backup that was never reported as
+    // saved.
+    private bool IsCausedByBadFile(RaftKvException refusal) => Target.IsDamaged
+        ? refusal.Message.Contains(".changes", StringComparison.Ordinal) || refusal.Message.Contains(".full", StringComparison.Ordinal)
+        : refusal.Message.Contains("lacks the full backup", StringComparison.Ordinal)
+            || Target.AllWrittenFiles.Exists(file => file.Name is { IsFull: true } && !IsReportedAsSaved(file)
+                && refusal.Message.Contains(file.Name, StringComparison.Ordinal));
+
+    private void Compare(RestorePoint point)
+    {
+        using MemoryDirectory directory = new();
+        using MvccStore store = point.Build(directory, new KeyValueStoreOptions(), random.Chance(0.2) ? 0 : StoreRecovery.RevisionBump, null);
+        Compare(point, store);
+    }
+
+    private void CheckRevision(RestoreOptions options, SimulatedBackupFile[] files)
+    {
+        RestorePoint? point = null;
+        try
+        {
+            point = FindRestorePoint(options);
+            Require(point.Revision == options.Revision, $"Revision {options.Revision} was requested, but revision {point.Revision} was restored.");
+            SimulatedBackupFile? last = files.LastOrDefault(
+                file => file.Name!.Revision == options.Revision && IsReportedAsSaved(file) && !file.WasDeletionAttempted);
+            Require(Target.IsDamaged || !(FileOf(point).AppliedIndex < last?.AppliedIndex),
+                $"{point.File} was restored, although {last?.Name} is a newer backup of the same revision.");
+            Compare(point);
+        }
+        catch (RaftKvException refusal)
+        {
+            bool isUnknown = point is not null && !HasSameWriterAsParent(FileOf(point))
+                && refusal.Message.Contains("records", StringComparison.Ordinal);
+            bool isUnusable = (point is not null || Target.IsDamaged) && IsCausedByBadFile(refusal);
+            Require(isUnknown || isUnusable, $"Revision {options.Revision} is listed as restorable, but restoring it failed: {refusal.Message}");
+        }
+    }
+
+    private void CheckTime(RestoreOptions options, SimulatedBackupFile[] files)
+    {
+        // Check a restore by time only if the first and last files have correct times, because only then is a wrong clock detectable.
+        SimulatedBackupFile[] chain = [.. files.Where(IsReportedAsSaved)];
+        if (Target.IsDamaged || chain.Length == 0 || !Array.TrueForAll([chain[0], chain[^1], files[0], files[^1]], file => file.IsClockCorrect))
+            return;
+        SimulatedBackupFile? last = chain.LastOrDefault(file => file.Time <= options.Time);
+        try
+        {
+            SimulatedBackupFile file = FileOf(FindRestorePoint(options));
+            Require(
+                file.Time <= options.Time && !(file.Ledger == environment.Ledger && file.AppliedIndex < last?.AppliedIndex),
+                $"Restoring to {BackupFileName.Describe(options.Time!.Value)} selected {file.Name}, "
+                + $"although {last?.Name} was the last file saved by then.");
+        }
+        catch (RaftKvException refusal)
+        {
+            bool isCausedByClock = refusal.Message.Contains("clock", StringComparison.Ordinal) && files.Any(file => !file.IsClockCorrect)
+                && (options.Time < environment.Now || files.Any(file => !file.IsClockCorrect && file.Name!.Time < environment.Now));
+            Require(
+                last is null or { WasDeletionAttempted: true } || isCausedByClock || IsCausedByBadFile(refusal),
+                $"Restoring to {BackupFileName.Describe(options.Time!.Value)} failed: {refusal.Message}");
+        }
+    }
+}

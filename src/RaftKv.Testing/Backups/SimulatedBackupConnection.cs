@@ -1,0 +1,102 @@
+using RaftKv.Backups;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>
+/// The target as one process sees it. Requests take virtual time and ignore cancellation, and a request that was sent takes effect even if the
+/// process has died or lost its leadership since.
+/// </summary>
+internal sealed class SimulatedBackupConnection(BackupEnvironment environment, SimulatedNode node, SplittableRandom random) : IBackupTarget
+{
+    private const long NormalLatencyMicrosMax = 20_000;
+    private const long HangMicrosMax = 3_000_000;
+
+    private readonly IRaftNode _process = node.Requests!;
+
+    private SimulatedBackupTarget Target => environment.Target;
+
+    public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
+    {
+        Target.HasCorruptState |= !environment.IsTrusted(node);
+        SimulatedBackupFile file = new()
+        {
+            Name = BackupFileName.Parse(name),
+            Ledger = environment.Ledger,
+            AppliedIndex = node.Machine!.Applied.Index.Value,
+            Time = environment.Now,
+            IsClockCorrect = environment.IsClockCorrect(node),
+            Writer = (_process, _process.Status.Raft.Term.Value),
+        };
+        return UploadAsync(name, content, file);
+    }
+
+    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => RequestAsync(() => Target.Open(name));
+
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
+        RequestAsync<IReadOnlyList<string>>(() => [.. Target.Files.Keys]);
+
+    public Task DeleteAsync(string name, CancellationToken cancellationToken)
+    {
+        SimulatedBackupFile? file = Target.Files.GetValueOrDefault(name);
+        file?.WasDeletionAttempted = true;
+        return RequestAsync(() =>
+        {
+            if (Target.Fault == "locks" || file?.IsLocked == true)
+                throw new IOException("The file is locked.");
+            environment.Cluster.TraceEvent(node.Id, $"deletes {name}");
+            if (Target.Files.Remove(name, out SimulatedBackupFile? deleted))
+                deleted.DeletedAt = environment.Now;
+            return true;
+        });
+    }
+
+    public override string ToString() => Target.ToString();
+
+    // Delay before reading, so that the store keeps changing while its view is open.
+    private async Task UploadAsync(string name, Stream content, SimulatedBackupFile file)
+    {
+        await Task.Delay(TimeSpan.FromMilliseconds(1 + random.Next(10)), _process.Time).InPlace();
+        if (Target.Fault == "interrupts" && file.Name is { IsFull: true })
+            throw new IOException("The upload was interrupted.");
+        using MemoryStream bytes = new();
+        await content.CopyToAsync(bytes).InPlace();
+        file.Bytes = bytes.ToArray();
+        if (Target.Fault == "garbles")
+        {
+            file.Bytes[random.Next(file.Bytes.Length)] ^= 1;
+            Target.IsDamaged = file.IsGarbled = true;
+        }
+        await RequestAsync(() =>
+        {
+            environment.Cluster.TraceEvent(node.Id, $"saves {name}");
+            Target.AllWrittenFiles.Add(file);
+            environment.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Backup);
+            return Target.Files[name] = file;
+        }).InPlace();
+    }
+
+    private async Task<T> RequestAsync<T>(Func<T> serve)
+    {
+        string? fault = Target.Fault == "throttles" && random.Chance(0.5) ? "refuses" : Target.Fault;
+        TaskCompletionSource<T> served = new();
+        environment.Cluster.Events.ScheduleAfter(1 + random.Next(fault == "hangs" ? HangMicrosMax : NormalLatencyMicrosMax), () =>
+        {
+            try
+            {
+                T result = fault == "refuses" ? throw new IOException("The target refuses the request.") : serve();
+                served.SetResult(fault == "drops" ? throw new IOException("The target's response was lost.") : result);
+            }
+            catch (Exception failure) when (failure is IOException or InvalidDataException)
+            {
+                served.SetException(failure);
+            }
+        });
+        await Task.WhenAny(served.Task).InPlace();
+        // Wait on the process's own clock, which delays the response during a pause, and drops it after a crash.
+        await Task.Delay(TimeSpan.FromMilliseconds(1), _process.Time).InPlace();
+        return await served.Task.InPlace();
+    }
+}

@@ -1,0 +1,232 @@
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Wal;
+using RaftKv.Testing.Disk;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>The scenario steps that damage a member's stored data, within the limits of the FaultTracker.</summary>
+/// <remarks>
+/// Only detectable damage is done to a log. The last batch is never damaged, because that would look like a write that a crash interrupted. No
+/// replication protocol tolerates a member that has unknowingly lost what it acknowledged.
+/// </remarks>
+/// <param name="cluster">The cluster.</param>
+/// <param name="faultTracker">Decides how much damage the cluster tolerates.</param>
+internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker faultTracker)
+{
+    private const string StoreFile = "store/store.db";
+    private const string LogDirectory = "wal";
+
+    // A working member learns the leader's commit index within a few ticks.
+    private const int DetectionTicksMax = 40;
+
+    private readonly SortedDictionary<NodeId, DiskCopy> _diskCopies = [];
+
+    /// <summary>Runs a step whose argument is a member.</summary>
+    /// <returns>False if the verb is not a damage step.</returns>
+    public bool TryRun(string verb, SimulatedNode node, DiskFaultPlan plan)
+    {
+        switch (verb)
+        {
+            case "loses" or "strays":
+                (plan.MayDamageStore, plan.MisdirectsStoreWrite) = (() => faultTracker.TryMarkDamaged(node.Id), verb == "strays");
+                return true;
+            case "logloses" or "logstrays":
+                (plan.MayDamageLog, plan.MisdirectsLogWrite) = (() => faultTracker.TryMarkDamaged(node.Id), verb == "logstrays");
+                return true;
+            case "wipe":
+                Wipe(node);
+                return true;
+            case "copy":
+                CopyDisk(node);
+                return true;
+            case "restore":
+                RollBackDisk(node);
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    /// <summary>Runs a step whose arguments are a member and a number.</summary>
+    /// <returns>False if the verb is not a damage step.</returns>
+    public bool TryRun(string verb, SimulatedNode node, DiskFaultPlan plan, long number)
+    {
+        switch (verb)
+        {
+            case "distort":
+                CorruptNextCommand(node, number);
+                return true;
+            case "rot":
+                CorruptStore(node, number);
+                return true;
+            case "logrot" when node.HasLogStore:
+                CorruptLogStore(node, number);
+                return true;
+            case "logrot":
+                CorruptLog(node, plan, number);
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    // Flips a bit in the state machine's file.
+    private void CorruptStore(SimulatedNode node, long offset)
+    {
+        if (!node.Disk.Files().Contains(StoreFile) || node.Disk.ReadFile(StoreFile).Length is not (> 0 and var length))
+            return;
+        if (faultTracker.TryMarkDamaged(node.Id))
+            node.Disk.Corrupt(StoreFile, offset % length);
+    }
+
+    // Flips a bit in the next command before it is applied. The log stays correct, but the member's state diverges.
+    private void CorruptNextCommand(SimulatedNode node, long bit) => node.CommandCorruptor = command =>
+    {
+        if (command.Payload.IsEmpty || node.ActionsBlockingCorruption > 0 || !faultTracker.TryMarkDiverged(node.Id, command.Position.Index))
+            return command;
+        node.CommandCorruptor = null;
+        byte[] bytes = command.Payload.ToArray();
+        bytes[bit / 8 % bytes.Length] ^= (byte)(1 << (int)(bit % 8));
+        cluster.TraceEvent(node.Id, "applies something else at", command.Position.Index.Value);
+        return new Command(command.Position, bytes, command.Format);
+    };
+
+    // Flips a bit of the log before its last batch.
+    private void CorruptLog(SimulatedNode node, DiskFaultPlan plan, long offset)
+    {
+        List<(string File, long Bytes)> ranges = [.. RangesBeforeLastBatch(node, plan)];
+        if (ranges.Sum(part => part.Bytes) is not (> 0 and var bytes) || !faultTracker.TryMarkDamaged(node.Id))
+            return;
+        offset %= bytes;
+        foreach ((string file, long length) in ranges)
+        {
+            if (offset < length)
+            {
+                node.Disk.Corrupt(file, offset);
+                return;
+            }
+            offset -= length;
+        }
+    }
+
+    // Flips a bit in the log store's file. At its next start, the store silently loses every flush from that point on.
+    private void CorruptLogStore(SimulatedNode node, long offset)
+    {
+        (long from, long to) = SimulatedLogStore.DetectableDamageRange(node.Disk.CopyFlushed());
+        if (to > from && faultTracker.TryMarkDamaged(node.Id))
+            node.Disk.Corrupt(SimulatedLogStore.Path, from + (offset % (to - from)));
+    }
+
+    // Gives the member an empty disk.
+    private void Wipe(SimulatedNode node)
+    {
+        if (faultTracker.TryMarkWiped(node))
+            node.Wipe(waits: faultTracker.HasMembershipChanged);
+    }
+
+    // Copies a member's disk for a later "restore" step. A damaged disk is skipped, because restoring it would bring back untracked damage.
+    private void CopyDisk(SimulatedNode node)
+    {
+        if (!node.IsWorking || node.IsPaused || faultTracker.AreFilesDamaged(node.Id))
+            return;
+        RaftStatus status = node.Driver!.Status;
+        _diskCopies[node.Id] = new DiskCopy(
+            node.Disk.Files().ToDictionary(path => path, node.Disk.ReadFile), status.Term, status.Leader, status.Last.Index, node.Incarnation);
+    }
+
+    // Rolls a member's disk back to the copy. A rollback is detectable only if the same leader still leads, and knows that the member has
+    // acknowledged more (docs/internals/divergence.md). The member can reach only that leader until it detects the rollback. It then gets an empty
+    // disk.
+    private void RollBackDisk(SimulatedNode node)
+    {
+        bool hasCopy = _diskCopies.TryGetValue(node.Id, out DiskCopy? copy) && copy.Incarnation == node.Incarnation;
+        if (!hasCopy || cluster.Network.Quarantine is not null || cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
+            return;
+        RaftStatus status = leader.Driver!.Status;
+        LogIndex acknowledged = status.Peers.FirstOrDefault(peer => peer.Peer == node.Id).Match;
+        bool isDetectable = leader != node && status.Term == copy!.Term && leader.Id == copy.Leader && status.Commit > copy.LastIndex
+            && acknowledged > copy.LastIndex;
+        if (!isDetectable || !faultTracker.TryMarkWiped(node))
+            return;
+        node.RestoreDisk(copy!.Files);
+        cluster.Network.Quarantine = (node.Id, leader.Id);
+        try
+        {
+            node.Start();
+        }
+        catch (RaftKvException error) when (error.Error == RaftKvError.Storage)
+        {
+            // The copy was already damaged.
+            cluster.TraceEvent(node.Id, $"cannot start: {error.Message}");
+        }
+        ScheduleRollbackCheck(node, acknowledged, leader, status.Term, DetectionTicksMax);
+    }
+
+    // Checks the rolled-back member on every tick. If the copy is from before the member's incarnation was recorded, the member just catches up from
+    // the leader. If the leader is lost before the rollback is detected, it becomes undetectable, so the disk is wiped.
+    private void ScheduleRollbackCheck(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks) =>
+        cluster.Events.ScheduleAfter(cluster.Options.TickMicros, () => CheckRollback(node, acknowledged, leader, term, ticks));
+
+    private void CheckRollback(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks)
+    {
+        bool isDetected = node.IsUp && !node.IsWorking;
+        if (node.IsWorking && !node.IsPaused && node.Driver!.Status.Durable >= acknowledged)
+        {
+            cluster.Network.Quarantine = null;
+            return;
+        }
+        bool shouldWipe = isDetected || (ticks == 0 && !MustHaveDetectedRollback(node, leader)) || !node.IsUp || node.IsPaused
+            || node.Conditions.DiskHangs
+            || leader is not { IsWorking: true, IsPaused: false } || leader.Driver!.Role != Role.Leader || leader.Driver.Term != term;
+        if (shouldWipe)
+        {
+            cluster.Network.Quarantine = null;
+            node.Wipe(waits: faultTracker.HasMembershipChanged);
+        }
+        else if (ticks == 0)
+        {
+            throw new SimulationException(
+                $"Member {node.Id} did not stop after leader {leader.Id} detected that the member's disk was replaced with an older copy.");
+        }
+        else
+            ScheduleRollbackCheck(node, acknowledged, leader, term, ticks - 1);
+    }
+
+    // Whether the member has heard from the leader and has its own incarnation in its configuration. It must then have detected the rollback.
+    private static bool MustHaveDetectedRollback(SimulatedNode node, SimulatedNode leader) => node.IsWorking && node.Driver!.Leader == leader.Id
+        && node.Driver.Status.Configuration.IncarnationOf(node.Id) == node.Incarnation;
+
+    // Returns the ranges where damage is detectable: all earlier segments, and the last segment up to the start of its last batch.
+    private static IEnumerable<(string File, long Bytes)> RangesBeforeLastBatch(SimulatedNode node, DiskFaultPlan plan)
+    {
+        SimulatedDisk flushed = node.Disk.CopyFlushed();
+        if (Verify(flushed) is not { IsSound: true } log)
+            yield break;
+        foreach (WalSegmentInfo segment in log.Segments.SkipLast(1))
+            yield return ($"{LogDirectory}/{segment.File}", segment.UsedBytes);
+        if (log.Segments.Count == 0)
+            yield break;
+        WalSegmentInfo last = log.Segments[^1];
+        long lastBatchOffset = plan.WriteOffsetsOf($"{LogDirectory}/{last.File}").Where(offset => offset < last.UsedBytes).DefaultIfEmpty(0).Max();
+        IReadOnlyList<WalRecordInfo> records = WalInspector.Records(flushed.Root.OpenDirectory(LogDirectory), last.File);
+        if (records.Any(record => record.Offset == lastBatchOffset))
+            yield return ($"{LogDirectory}/{last.File}", lastBatchOffset);
+    }
+
+    private static WalVerification? Verify(SimulatedDisk disk)
+    {
+        try
+        {
+            return WalInspector.Verify(disk.Root.OpenDirectory(LogDirectory));
+        }
+        catch (StorageException)
+        {
+            return null;     // The log is already damaged, so add no more damage.
+        }
+    }
+
+    private sealed record DiskCopy(IReadOnlyDictionary<string, byte[]> Files, Term Term, NodeId Leader, LogIndex LastIndex, long Incarnation);
+}

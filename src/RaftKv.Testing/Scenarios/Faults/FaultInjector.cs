@@ -1,0 +1,392 @@
+using System.Globalization;
+using RaftKv.Node;
+using RaftKv.Node.Driver;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Testing.Network;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>
+/// The scenario steps that inject and repair faults. Members are numbered from 1. A step that does not apply at its time does nothing, so any subset
+/// of a scenario's steps is a valid scenario. The word <c>leader</c> can replace a member's number.
+/// </summary>
+/// <remarks>
+/// <code>
+/// Processes
+///   crash n           cut the power; unflushed writes are lost or torn
+///   kill n            kill the process; unflushed writes are kept
+///   stop n            stop gracefully
+///   restart n micros  drain the application, stop gracefully, and start again after that downtime
+///   start n           start or restart, as a supervisor does
+///   revive            start every member that is down
+///   pause n, resume n
+///   transfer n        transfer leadership away from n
+///   power n k         cut the power at the k-th disk change from now
+///   storepower n k    the same, counting only operations on the state machine's files
+///   flushpower n k    the same, counting only flushes of those files
+///   installpower k    the same for the next member that installs a snapshot, counting from then
+/// Clocks and memory
+///   clock n p         ticks take p percent of their normal time
+///   jump n t          deliver t ticks at once
+///   wallclock n micros    set how far the time of day is ahead; a negative number sets it behind
+///   memory n bytes    limit the memory for entries, separately for those kept, being applied and being written
+///   room n            remove that limit
+/// Network
+///   isolate n         cut all links of n
+///   cut a b           cut the link from a to b, in that direction only
+///   part bits         partition the members in the bit mask from the others
+///   clog a b          hold back the messages from a to b
+///   reject a b        a firewall rejects the traffic between a and b
+///   mend              heal the five kinds of fault above
+///   refuse a b        refuse one connection from a to b, although b is running
+///   weather loss repeat late corrupt delay    four probabilities per mille, and the maximum delay in microseconds
+///   narrow n rate     limit the links of n to this many bytes per second, until the final healing
+///   bandwidth n rate  the same, but with a rate that is enough for a healthy member
+/// Disks
+///   slow n micros     set the maximum duration of a disk job
+///   flush n micros    make every flush of the log that much longer, until the final healing
+///   hang n, unhang n  block and unblock the writes of the log
+///   fill n, empty n   make the disk full, and free it again
+///   flushfails n, writefails n    fail the next flush or write
+/// Damage
+///   loses n, strays n    silently lose or misdirect the next write to the state machine's files
+///   rot n place          flip a bit in those files
+///   logloses n, logstrays n, logrot n place    the same for the log, where the damage is detectable
+///   distort n bit        flip a bit of the next command before it is applied, if the members compare their states
+///   wipe n               replace the disk with an empty one
+///   copy n, restore n    copy the disk, and later roll it back to the copy
+///   volume n             switch to an empty disk regardless of the fault tracker, and back at the next such step; never generated
+/// Membership and builds
+///   come, learner     add a new node as a member, or as a learner
+///   witness           add a new node as a witness; it must be the last node, and the fault tracker does not know that it has no data
+///   leave n, replace n, demote n, promote n
+///   upgrade n, downgrade n    restart the process with the next or the previous build
+///   activate          activate the newest log format that every member supports, if that is not automatic
+/// </code>
+/// </remarks>
+internal sealed class FaultInjector
+{
+    private readonly SimulatedCluster _cluster;
+    private readonly FaultTracker _faultTracker;
+    private readonly DataDamageInjector _damageInjector;
+    private readonly MembershipStepRunner _membership;
+    private readonly GracefulRestarter _restarter;
+    private readonly Func<int, LogFormatRange> _formatsOfBuild;
+    private readonly List<DiskFaultPlan> _diskPlans = [];
+
+    // The newest build that was installed on any member. The final healing upgrades all members to it.
+    private int _newestBuild;
+
+    public FaultInjector(
+        SimulatedCluster cluster, FaultTracker faultTracker, Func<int, LogFormatRange> formatsOfBuild, Func<SimulatedNode, Task> drain)
+    {
+        _cluster = cluster;
+        _formatsOfBuild = formatsOfBuild;
+        _faultTracker = faultTracker;
+        _damageInjector = new DataDamageInjector(cluster, faultTracker);
+        _membership = new MembershipStepRunner(cluster, faultTracker);
+        _restarter = new GracefulRestarter(cluster, drain, CancelCrashesAndStart);
+        _newestBuild = SimulatedBuilds.BuildNumberOf(cluster.Options.Formats);
+        GetDiskPlan(cluster.Nodes[0]);
+    }
+
+    /// <summary>Whether a newer log format was ever requested.</summary>
+    public bool WasFormatActivationRequested { get; private set; }
+
+    /// <summary>Runs a step.</summary>
+    /// <exception cref="FormatException">The text is not a valid fault step.</exception>
+    public void Run(string step)
+    {
+        string leader = (_cluster.Leader ?? _cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture);
+        string[] parts = step.Replace("leader", leader, StringComparison.Ordinal).Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        long[] numbers = [.. parts.Skip(1).Select(number => long.Parse(number, CultureInfo.InvariantCulture))];
+        switch (parts[0], numbers)
+        {
+            case ("mend", []):
+                _cluster.Network.Heal();
+                break;
+            case ("come", []):
+                _membership.AddMember();
+                break;
+            case ("learner", []):
+                _membership.AddMember(asLearner: true);
+                break;
+            case ("witness", []):
+                _membership.AddWitness();
+                break;
+            case ("activate", []):
+                ActivateFormat();
+                break;
+            case ("revive", []):
+                foreach (SimulatedNode node in _cluster.Nodes.Where(node => !node.IsUp))
+                    CancelCrashesAndStart(node);
+                break;
+            case ("installpower", [var operation]):
+                foreach (SimulatedNode node in _cluster.Nodes)
+                    node.BeforeSnapshotInstall = () => CutPowerDuringInstall(node, operation);
+                break;
+            case ("weather", [var loss, var repeat, var late, var corrupt, var delay]):
+                _cluster.Network.Faults = CreateNetworkFaults(loss, repeat, late, corrupt, delay);
+                break;
+            case ("part", [var memberMask]):
+                Partition(memberMask);
+                break;
+            case ("cut", [var from, var to]):
+                _cluster.Network.Cut(new NodeId(from), new NodeId(to));
+                break;
+            case ("reject", [var first, var other]) when IsMember(first) && IsMember(other):
+                _cluster.Network.RejectConnections(new NodeId(first), new NodeId(other));
+                break;
+            case ("refuse", [var member, var peer]) when IsMember(member):
+                Node(member).PostInput(new PeerGoneInput(new NodeId(peer)));
+                break;
+            case ("narrow" or "bandwidth", [var member, var bytesPerSecond]):
+                _cluster.Network.Bandwidth.Limit(new NodeId(member), bytesPerSecond);
+                break;
+            case ("clog", [var from, var to]):
+                _cluster.Network.Clog(new NodeId(from), new NodeId(to));
+                break;
+            case (var verb, [var member]) when IsMember(member):
+                ApplyToMember(verb, Node(member), GetDiskPlan(Node(member)));
+                break;
+            case (var verb, [var member, var number]) when IsMember(member):
+                ApplyToMember(verb, Node(member), GetDiskPlan(Node(member)), number);
+                break;
+            case (_, [> 0 and var absent, ..]) when absent > _cluster.Options.Members:
+                break;
+            default:
+                throw new FormatException($"'{step}' is not a valid fault for a cluster of {_cluster.Options.Members} members.");
+        }
+    }
+
+    /// <summary>Requests the newest log format that every member supports, as an operator does after a rolling upgrade.</summary>
+    public void ActivateFormat()
+    {
+        WasFormatActivationRequested = true;
+        _membership.ActivateFormat();
+    }
+
+    /// <summary>Clears all faults of a member, and makes sure that it runs the newest build.</summary>
+    /// <remarks>An <c>installpower</c> fault stays armed, because most snapshots are sent when absent members return.</remarks>
+    public void Heal(SimulatedNode node)
+    {
+        GetDiskPlan(node).Clear();
+        node.CommandCorruptor = null;
+        node.Disk.CapacityBytes = long.MaxValue;
+        node.Conditions.TickMicros = _cluster.Options.TickMicros;
+        node.Conditions.DiskMicrosMax = _cluster.Options.DiskMicrosMax;
+        node.Conditions.FlushDelayMicros = 0;
+        node.Conditions.EntryBytesMax = null;
+        node.EndHang();
+        node.Resume();
+        InstallBuild(node, _newestBuild);
+        Start(node);
+    }
+
+    private static NetworkFaults CreateNetworkFaults(long loss, long repeat, long late, long corrupt, long delay) => new()
+    {
+        LossChance = loss / 1000.0,
+        RepeatChance = repeat / 1000.0,
+        LateChance = late / 1000.0,
+        CorruptChance = corrupt / 1000.0,
+        DelayMicrosMax = delay,
+    };
+
+    // A step for a member that was never added does nothing.
+    private bool IsMember(long number) => number >= 1 && number <= _cluster.Nodes.Count;
+
+    private SimulatedNode Node(long number) => _cluster.Node(new NodeId(number));
+
+    private void ApplyToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan)
+    {
+        switch (verb)
+        {
+            case "upgrade" or "downgrade":
+                InstallBuild(node, SimulatedBuilds.BuildNumberOf(node.Formats) + (verb == "upgrade" ? 1 : -1));
+                break;
+            case "crash" when node.IsUp:
+                node.Crash();
+                break;
+            case "kill" when node.IsUp:
+                node.Kill();
+                break;
+            case "start":
+                CancelCrashesAndStart(node);
+                break;
+            case "stop" when node.IsWorking:
+                node.Stop();
+                break;
+            case "transfer" when node.IsWorking:
+                node.TransferLeadership();
+                break;
+            case "pause":
+                node.Pause();
+                break;
+            case "resume":
+                node.Resume();
+                break;
+            case "isolate":
+                _cluster.Network.Isolate(node.Id, _cluster.Nodes.Select(other => other.Id));
+                break;
+            case "volume":
+                node.SwapVolume();
+                break;
+            case "hang":
+                node.Conditions.DiskHangs = true;
+                break;
+            case "room":
+                node.Conditions.EntryBytesMax = null;
+                break;
+            case "unhang":
+                node.EndHang();
+                break;
+            case "fill" or "empty":
+                node.Disk.CapacityBytes = verb == "fill" ? node.Disk.UsedBytes : long.MaxValue;
+                break;
+            case "flushfails":
+                diskPlan.FailsNextFlush = true;
+                break;
+            case "writefails":
+                diskPlan.FailsNextWrite = true;
+                break;
+            case "crash" or "kill" or "stop" or "transfer":
+                break;
+            default:
+                if (!_damageInjector.TryRun(verb, node, diskPlan) && !_membership.TryRun(verb, node.Id))
+                    throw new FormatException($"'{verb} {node.Id}' is not a valid fault.");
+                break;
+        }
+    }
+
+    private void ApplyToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan, long number)
+    {
+        switch (verb)
+        {
+            case "power":
+                diskPlan.CrashAtOperation = node.Disk.Operations + number;
+                break;
+            case "storepower":
+                diskPlan.StoreOperationsUntilCrash = number;
+                break;
+            case "flushpower":
+                diskPlan.StoreFlushesUntilCrash = number;
+                break;
+            case "clock":
+                node.Conditions.TickMicros = _cluster.Options.TickMicros * number / 100;
+                break;
+            case "jump":
+                node.JumpClock((int)number);
+                break;
+            case "wallclock":
+                node.Conditions.WallClockErrorMicros = number;
+                break;
+            case "restart":
+                _restarter.Begin(node, number);
+                break;
+            case "memory":
+                node.Conditions.EntryBytesMax = number;
+                break;
+            case "flush":
+                node.Conditions.FlushDelayMicros = number;
+                break;
+            case "slow":
+                node.Conditions.DiskMicrosMax = number;
+                break;
+            default:
+                if (_damageInjector.TryRun(verb, node, diskPlan, number))
+                    break;
+                throw new FormatException($"'{verb} {node.Id} {number}' is not a valid fault.");
+        }
+    }
+
+    private void CutPowerDuringInstall(SimulatedNode installing, long operation)
+    {
+        foreach (SimulatedNode node in _cluster.Nodes)
+            node.BeforeSnapshotInstall = null;
+        GetDiskPlan(installing).CrashAtOperation = installing.Disk.Operations + operation;
+    }
+
+    private void Partition(long memberMask)
+    {
+        foreach (SimulatedNode first in _cluster.Nodes)
+        {
+            foreach (SimulatedNode other in _cluster.Nodes)
+            {
+                if ((memberMask >> (int)(first.Id.Value - 1) & 1) != (memberMask >> (int)(other.Id.Value - 1) & 1))
+                    _cluster.Network.Cut(first.Id, other.Id);
+            }
+        }
+    }
+
+    // A stopped member stays stopped, and runs the new build at its next start.
+    private void InstallBuild(SimulatedNode node, int build)
+    {
+        node.Formats = _formatsOfBuild(build);
+        _newestBuild = Math.Max(_newestBuild, SimulatedBuilds.BuildNumberOf(node.Formats));
+        if (!node.IsUp || node.Formats == node.ProcessFormats)
+            return;
+        node.Kill();
+        Start(node);
+    }
+
+    // Starts a member, and cancels the power failures that were scheduled by operation count. One scheduled by flush count stays, because a start
+    // performs few flushes.
+    private void CancelCrashesAndStart(SimulatedNode node)
+    {
+        DiskFaultPlan diskPlan = GetDiskPlan(node);
+        (diskPlan.CrashAtOperation, diskPlan.StoreOperationsUntilCrash) = (0, 0);
+        Start(node);
+    }
+
+    // Like a supervisor, kills a faulted process before starting it again.
+    private void Start(SimulatedNode node)
+    {
+        if (node.IsUp && !node.IsWorking)
+            node.Kill();
+        _ = GetDiskPlan(node);
+        try
+        {
+            node.Start();
+        }
+        catch (RaftKvException error) when (_faultTracker.IsDamaged(node.Id) && error.Error == RaftKvError.Storage)
+        {
+            _cluster.TraceEvent(node.Id, $"cannot start: {error.Message}");
+        }
+        if (node.StartFailure is { } failure && !IsFailureExpected(node, failure))
+            throw new SimulationException($"Member {node.Id} cannot start although no disk fault was injected: {failure.Message}", failure);
+    }
+
+    // Returns a disk's fault plan, and creates the plans for new members.
+    private DiskFaultPlan GetDiskPlan(SimulatedNode node)
+    {
+        while (_diskPlans.Count < _cluster.Nodes.Count)
+        {
+            _diskPlans.Add(new DiskFaultPlan());
+            _cluster.Nodes[_diskPlans.Count - 1].Disk.Faults = _diskPlans[^1].NextFault;
+        }
+        return _diskPlans[(int)node.Id.Value - 1];
+    }
+
+    /// <summary>Replaces a disk that prevents its member from working, as an operator would.</summary>
+    /// <returns>False if the fault tracker does not allow the disk to be wiped.</returns>
+    public bool TryReplaceDisk(SimulatedNode node)
+    {
+        if (!_faultTracker.TryMarkWiped(node))
+            return false;
+        node.Wipe(waits: _faultTracker.HasMembershipChanged);
+        Heal(node);
+        return true;
+    }
+
+    /// <summary>
+    /// Whether a storage failure is expected, because the member's files were damaged, or its disk is full or has failed an operation.
+    /// </summary>
+    /// <param name="node">The member.</param>
+    /// <param name="reason">
+    /// The failure. Corruption is expected only after injected damage, because a failed operation leaves the files intact.
+    /// </param>
+    public bool IsFailureExpected(SimulatedNode node, StorageException? reason) => _faultTracker.AreFilesDamaged(node.Id)
+        || (reason is not StorageCorruptException && (node.Disk.CapacityBytes != long.MaxValue || GetDiskPlan(node).HasFailed));
+}

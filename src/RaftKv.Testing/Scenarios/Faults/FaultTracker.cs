@@ -1,0 +1,294 @@
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>
+/// Tracks the injected damage and the cluster's membership. It refuses any damage or membership change that would leave no intact quorum. So any data
+/// loss in a run is a bug.
+/// </summary>
+/// <remarks>
+/// The membership is known only while it is settled: the latest leader has committed its whole log, including an entry of its own term. From a
+/// requested change until the membership settles again, no further member is damaged, because the quorum is unclear.
+/// </remarks>
+internal sealed class FaultTracker
+{
+    private readonly SimulatedCluster _cluster;
+    private readonly bool _supportsSnapshots;
+    private readonly bool _comparesStates;
+
+    // The damaged members, each with whether its disk was replaced afterwards.
+    private readonly SortedDictionary<NodeId, bool> _damagedMembers = [];
+    private readonly HashSet<NodeId> _lostDisks = [];
+
+    // The members whose state machine applied a corrupted command, each with the first such index.
+    private readonly SortedDictionary<NodeId, LogIndex> _divergedAtIndex = [];
+
+    // The members that are fetching a snapshot from a member whose state has diverged.
+    private readonly SortedSet<NodeId> _fetchingDivergedState = [];
+    private readonly SortedDictionary<NodeId, long> _divergenceChangeCounts = [];
+    private readonly SortedSet<NodeId> _removalRequested = [];
+    private readonly SortedSet<NodeId> _allTimeMembers = [];
+    private readonly List<(SimulatedMembership Request, SimulatedNode Node, long Boot)> _pendingChanges = [];
+
+    // The members whose incarnation is in every voter's configuration, so that a replaced disk is detected.
+    private readonly SortedSet<NodeId> _recordedIncarnations = [];
+    private Configuration _settledConfig;
+    private Configuration _latestConfig;
+    private bool _isMembershipChanging;
+
+    public FaultTracker(SimulatedCluster cluster)
+    {
+        _cluster = cluster;
+        _supportsSnapshots = cluster.Nodes[0].Machine is ISnapshotMachine;
+        _comparesStates = _supportsSnapshots && cluster.Nodes[0].Machine is IAttestedMachine && cluster.Options.AttestationTicks > 0;
+        _settledConfig = _latestConfig = new Configuration([.. cluster.Nodes.Select(node => node.Id)]);
+        _allTimeMembers.UnionWith(_settledConfig.Members());
+    }
+
+    /// <summary>The members whose stored state was damaged or lost. They may refuse to work, but must never give wrong results.</summary>
+    public IReadOnlyCollection<NodeId> DamagedMembers => _damagedMembers.Keys;
+
+    /// <summary>Whether a member's stored state was damaged or lost, and the cluster has not accepted a new disk for it since.</summary>
+    public bool IsDamaged(NodeId member) => _damagedMembers.ContainsKey(member) || _divergedAtIndex.ContainsKey(member);
+
+    /// <summary>Whether the files on a member's current disk are damaged. A replacement disk starts out undamaged.</summary>
+    public bool AreFilesDamaged(NodeId member) =>
+        (_damagedMembers.TryGetValue(member, out bool isReplaced) && !isReplaced) || _divergedAtIndex.ContainsKey(member);
+
+    /// <summary>Whether a member's state has diverged through a corrupted command, and has not been repaired.</summary>
+    public bool IsDiverged(NodeId member) => _divergedAtIndex.ContainsKey(member);
+
+    /// <summary>Whether any member's state has diverged.</summary>
+    public bool IsAnyDiverged => _divergedAtIndex.Count > 0;
+
+    /// <summary>How often a member's state has diverged or been repaired.</summary>
+    public long DivergenceChangeCount(NodeId member) => _divergenceChangeCounts.GetValueOrDefault(member);
+
+    /// <summary>
+    /// Whether so many voters have ever diverged or been damaged that no majority may agree on the digest of a slice of the state. Repaired members
+    /// count too, because a member's old digest stays in effect until its next digest arrives.
+    /// </summary>
+    public bool MayLackDigestMajority
+    {
+        get
+        {
+            // During a membership change, the leader's configuration is newer than the settled one.
+            Configuration current = _cluster.Leader?.Driver?.Status.Configuration ?? _settledConfig;
+            return _divergenceChangeCounts.Keys.Union(_damagedMembers.Keys).Count(member => _settledConfig.IsVoter(member) || current.IsVoter(member))
+                > (Math.Min(_settledConfig.Voters.Length, current.Voters.Length) - 1) / 2;
+        }
+    }
+
+    /// <summary>Whether a member's disk was replaced, and not all voters know the new one yet.</summary>
+    public bool IsDiskReplaced(NodeId member) => _damagedMembers.GetValueOrDefault(member);
+
+    /// <summary>Like <c>IsDiskReplaced</c>, but also true if the new disk was damaged afterwards.</summary>
+    public bool HasLostDisk(NodeId member) => _lostDisks.Contains(member);
+
+    /// <summary>The members whose disks were replaced, and whose new disks the cluster has not accepted yet.</summary>
+    public IEnumerable<NodeId> MembersAwaitingReadmission => _damagedMembers.Where(member => member.Value).Select(member => member.Key)
+        .Where(member => _settledConfig.IncarnationOf(member) != _cluster.Node(member).Incarnation);
+
+    /// <summary>Whether a membership change may be in progress.</summary>
+    public bool IsMembershipChanging
+    {
+        get
+        {
+            Refresh();
+            return _isMembershipChanging;
+        }
+    }
+
+    /// <summary>Whether the membership may differ from the initial one.</summary>
+    public bool HasMembershipChanged { get; private set; }
+
+    /// <summary>
+    /// The quorum that must stay available while all other members are stopped. The state of its members must not be corrupted in the meantime.
+    /// </summary>
+    public IReadOnlyList<NodeId> ProtectedQuorum { get; set; } = [];
+
+    /// <summary>A description of the damage.</summary>
+    public string Description => string.Join(' ', _damagedMembers.Select(member => $"{member.Key}{(member.Value ? " (new disk)" : "")}")
+        .Concat(_divergedAtIndex.Select(member => $"{member.Key} (distorted at {member.Value})")));
+
+    /// <summary>Whether a node is a member in the last settled configuration.</summary>
+    public bool IsMember(NodeId node) => _settledConfig.IsMember(node);
+
+    /// <summary>Whether a node is a voter in the last settled configuration.</summary>
+    public bool IsVoter(NodeId node) => _settledConfig.IsVoter(node);
+
+    /// <summary>Whether a member's removal was ever requested.</summary>
+    public bool WasRemovalRequested(NodeId node) => _removalRequested.Contains(node);
+
+    /// <summary>
+    /// Whether a node was a member in any settled configuration. A node whose addition was overwritten in the log may wrongly believe that it was.
+    /// </summary>
+    public bool WasMember(NodeId node) => _allTimeMembers.Contains(node);
+
+    /// <summary>The number of voters in the last settled configuration.</summary>
+    public int VoterCount => _settledConfig.Voters.Length;
+
+    /// <summary>Marks a member as damaged, provided that an undamaged quorum remains.</summary>
+    public bool TryMarkDamaged(NodeId member)
+    {
+        bool isTolerated = IsDamageTolerated(member);
+        if (isTolerated)
+            _damagedMembers[member] = false;
+        return isTolerated;
+    }
+
+    /// <summary>
+    /// Records that a member applies a corrupted command. This is allowed only if the members eventually compare their states, and a quorum keeps the
+    /// correct state.
+    /// </summary>
+    public bool TryMarkDiverged(NodeId member, LogIndex index)
+    {
+        bool isDetectable = _comparesStates
+            && _cluster.Nodes.Any(node => SimulatedBuilds.ComparesStates(SimulatedBuilds.BuildNumberOf(node.Formats)));
+        if (!isDetectable || ProtectedQuorum.Contains(member) || !IsDamageTolerated(member))
+            return false;
+        if (_divergedAtIndex.TryAdd(member, index))
+            CountDivergenceChange(member);
+        return true;
+    }
+
+    /// <summary>Whether a member may send its snapshot to another. A snapshot of a diverged state makes its receiver diverge too.</summary>
+    public bool MaySendSnapshot(NodeId from, NodeId to)
+    {
+        if (!_divergedAtIndex.TryGetValue(from, out LogIndex index))
+            _fetchingDivergedState.Remove(to);
+        else if (TryMarkDiverged(to, index))
+            _fetchingDivergedState.Add(to);
+        else
+            return false;
+        return true;
+    }
+
+    /// <summary>Records that a member has installed another member's snapshot.</summary>
+    public void OnSnapshotInstalled(NodeId member)
+    {
+        if (!_fetchingDivergedState.Remove(member))
+            MarkRepaired(member);
+    }
+
+    /// <summary>
+    /// Records that a member restarted from its last checkpoint. Replaying the log undoes any corruption after that checkpoint.
+    /// </summary>
+    public void OnRestarted(SimulatedNode node)
+    {
+        _fetchingDivergedState.Remove(node.Id);
+        if (_divergedAtIndex.TryGetValue(node.Id, out LogIndex index) && node.Machine!.Applied.Index < index)
+            MarkRepaired(node.Id);
+    }
+
+    /// <summary>
+    /// Marks a member's disk as lost. As for damage, an intact quorum must remain. Every voter must also have recorded the member's incarnation, or
+    /// that voter could not detect the new disk (docs/internals/divergence.md). The state machine must support snapshots, because the log may no
+    /// longer begin at its first entry.
+    /// </summary>
+    public bool TryMarkWiped(SimulatedNode node)
+    {
+        Refresh();
+        if (!_supportsSnapshots || !_recordedIncarnations.Contains(node.Id) || !TryMarkDamaged(node.Id))
+            return false;
+        _damagedMembers[node.Id] = true;
+        _lostDisks.Add(node.Id);
+        MarkRepaired(node.Id);
+        return true;
+    }
+
+    /// <summary>Whether a voter may be removed. The remaining voters must tolerate the damage among them.</summary>
+    /// <param name="member">The voter.</param>
+    /// <param name="isReplaced">
+    /// Whether a new member replaces the voter. Otherwise the cluster may shrink to at most one voter below its initial size.
+    /// </param>
+    public bool MayRemoveVoter(NodeId member, bool isReplaced)
+    {
+        Refresh();
+        int votersMin = Math.Max(1, isReplaced ? 1 : _cluster.Options.Members - 1);
+        if (_isMembershipChanging || !_settledConfig.IsVoter(member) || _settledConfig.Voters.Length <= votersMin
+            || (isReplaced && !_supportsSnapshots))
+            return false;
+        NodeId[] remaining = [.. _settledConfig.Voters.ToArray().Where(voter => voter != member)];
+        return HasIntactQuorum(remaining, NodeId.None);
+    }
+
+    /// <summary>Whether a node is a learner in the last settled configuration.</summary>
+    public bool IsLearner(NodeId node) => _settledConfig.IsLearner(node);
+
+    /// <summary>Whether a member may be added. That requires snapshots, because the start of the log may be gone.</summary>
+    public bool MayAddMember() => _supportsSnapshots && !IsMembershipChanging;
+
+    /// <summary>Records that a membership change was requested.</summary>
+    public void OnChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leaving)
+    {
+        (_isMembershipChanging, HasMembershipChanged) = (true, true);
+        _pendingChanges.Add((change, node, node.BootNumber));
+        if (leaving != NodeId.None)
+            _removalRequested.Add(leaving);
+    }
+
+    /// <summary>Updates the settled configuration and the damage records from the leader's status.</summary>
+    public void Refresh()
+    {
+        _pendingChanges.RemoveAll(change => change.Request.IsOver || change.Node.BootNumber != change.Boot);
+        if (_pendingChanges.Count > 0 || _cluster.Leader is not { IsWorking: true, IsPaused: false } leader)
+            return;
+        RaftStatus status = leader.Driver!.Status;
+        Configuration config = _latestConfig = status.Configuration;
+        // Also check the leader's own disk, because a slow leader can commit with its followers' acknowledgements alone.
+        bool isOnAllVoters = LogIndex.Min(status.Commit, status.Durable) >= status.ConfigurationIndex && !config.IsJoint
+            && status.Peers.All(peer => !config.IsVoter(peer.Peer) || HasConfiguration(peer, status));
+        foreach (MemberIncarnation incarnation in isOnAllVoters ? config.Incarnations : [])
+            _recordedIncarnations.Add(incarnation.Node);
+        bool isSettled = status.Commit == status.Last.Index && status.Last.Term == status.Term && !config.IsJoint && config.Joining.IsEmpty;
+        if (!isSettled)
+            return;
+        (_settledConfig, _isMembershipChanging) = (config, false);
+        _allTimeMembers.UnionWith(config.Members());
+        foreach (NodeId member in _damagedMembers.Keys.ToArray())
+        {
+            // A member is intact again once all voters have recorded its new disk. A voter without that record would refuse to vote for the member.
+            bool isIntact = _damagedMembers[member] && isOnAllVoters && _cluster.Network.Quarantine?.Member != member
+                && config.IsMember(member) && config.IncarnationOf(member) == _cluster.Node(member).Incarnation;
+            if (isIntact)
+            {
+                _damagedMembers.Remove(member);
+                _lostDisks.Remove(member);
+            }
+        }
+    }
+
+    private bool IsDamageTolerated(NodeId member)
+    {
+        Refresh();
+        bool isDamaged = IsDamaged(member);
+        return _isMembershipChanging
+            ? isDamaged && (_settledConfig.IsVoter(member) || !_latestConfig.IsVoter(member))
+            : !_settledConfig.IsVoter(member) || HasIntactQuorum(_settledConfig.Voters, isDamaged ? NodeId.None : member);
+    }
+
+    /// <summary>Records that a member's state is correct again.</summary>
+    public void MarkRepaired(NodeId member)
+    {
+        if (_divergedAtIndex.Remove(member))
+            CountDivergenceChange(member);
+    }
+
+    private void CountDivergenceChange(NodeId member) => _divergenceChangeCounts[member] = DivergenceChangeCount(member) + 1;
+
+    // Whether a voter's current disk holds the configuration. The leader's match index counts only if it refers to that disk.
+    private bool HasConfiguration(PeerStatus peer, RaftStatus status) => peer.Match >= status.ConfigurationIndex
+        && status.Configuration.IncarnationOf(peer.Peer) == _cluster.Node(peer.Peer).Incarnation;
+
+    private bool HasIntactQuorum(ReadOnlySpan<NodeId> voters, NodeId alsoDamaged)
+    {
+        int damagedCount = alsoDamaged == NodeId.None ? 0 : 1;
+        foreach (NodeId voter in voters)
+            damagedCount += IsDamaged(voter) ? 1 : 0;
+        return damagedCount <= (voters.Length - 1) / 2;
+    }
+}

@@ -1,0 +1,44 @@
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>Restarts a member as a deployment does: the application drains, the member stops, and a new process starts after a downtime.</summary>
+/// <param name="cluster">The cluster.</param>
+/// <param name="drain">Stops the application on a member.</param>
+/// <param name="start">Starts a member.</param>
+internal sealed class GracefulRestarter(SimulatedCluster cluster, Func<SimulatedNode, Task> drain, Action<SimulatedNode> start)
+{
+    private const long PollMicros = 10_000;
+
+    /// <summary>Begins the restart. It is abandoned if another step ends or starts the member's process.</summary>
+    public void Begin(SimulatedNode node, long downtimeMicros)
+    {
+        if (!node.IsWorking || node.IsPaused)
+            return;
+        long bootNumber = node.BootNumber;
+        Task drained = drain(node);
+        PollUntil(node, bootNumber, () => drained.IsCompleted, () =>
+        {
+            drained.GetAwaiter().GetResult();
+            node.Stop();
+            PollUntil(node, bootNumber, () => !node.IsWorking, () => Exit(node, downtimeMicros));
+        });
+    }
+
+    private void Exit(SimulatedNode node, long downtimeMicros)
+    {
+        node.Exit();
+        long end = cluster.NowMicros + downtimeMicros;
+        PollUntil(node, node.BootNumber, () => cluster.NowMicros >= end, () => start(node));
+    }
+
+    private void PollUntil(SimulatedNode node, long bootNumber, Func<bool> condition, Action next) => cluster.Events.ScheduleAfter(PollMicros, () =>
+    {
+        if (node.BootNumber != bootNumber)
+            return;
+        if (!node.IsPaused && condition())
+            next();
+        else
+            PollUntil(node, bootNumber, condition, next);
+    });
+}

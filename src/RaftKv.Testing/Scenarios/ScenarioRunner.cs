@@ -1,0 +1,224 @@
+using System.Globalization;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>
+/// Runs a scenario on a simulated cluster. It first injects the faults and checks safety continuously. It then heals them and checks liveness
+/// (<see cref="LivenessChecker"/>).
+/// </summary>
+internal sealed class ScenarioRunner : IDisposable
+{
+    /// <summary>The virtual time between two checks of the whole cluster.</summary>
+    public const long PollMicros = 100_000;
+
+    private const long ShortLogBytes = 4 * 1024;
+    private const long LongLogBytes = 1024 * 1024;
+
+    private readonly Scenario _scenario;
+    private readonly Workload _workload;
+    private readonly FaultTracker _faultTracker;
+    private readonly FaultInjector _faultInjector;
+    private readonly SplittableRandom _random;
+    private readonly SortedSet<string> _busyClients = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<NodeId, IStateMachine> _machines = [];
+    private ProgressChecker? _progressChecker;
+    private Exception? _failure;
+    private long _actionCount;
+
+    public ScenarioRunner(Scenario scenario, Workload workload, Action<string>? traceLine)
+    {
+        _scenario = scenario;
+        _workload = workload;
+        _random = new SplittableRandom(scenario.Seed).Fork("run");
+        workload.Attach(this);
+        Cluster = new SimulatedCluster(new SimulatedClusterOptions
+        {
+            Seed = scenario.Seed,
+            Members = scenario.Members,
+            OpenMachine = Open,
+            HasLogStores = scenario.StoreFeatures.HasFlag(StoreFeatures.LogStores),
+            Formats = workload.FormatsOfBuild(scenario.Build),
+            AttestationTicks = scenario.AttestationTicks,
+            RaisesFormat = !scenario.HoldsFormat,
+            EntryWindowBytes = scenario.EntryWindowBytes,
+            ExtraGroupCount = scenario.ExtraGroupCount,
+            ReleaseEntriesMin = 8,
+            RequestTicks = (int)Math.Max(50, SlowDiskTimeoutMicros / 100_000),
+            // With a short log, a member that misses a few writes needs a snapshot. With a long log, every returning member can catch up from the
+            // log.
+            LogBytesKeptMax = _random.Chance(0.4) || scenario.RequiresProgress ? ShortLogBytes : LongLogBytes,
+        })
+        {
+            TraceLine = traceLine,
+            OnApplied = Check,
+        };
+        _faultTracker = new FaultTracker(Cluster);
+        Cluster.Network.MaySendSnapshot = _faultTracker.MaySendSnapshot;
+        _faultInjector = new FaultInjector(Cluster, _faultTracker, workload.FormatsOfBuild, workload.DrainAsync);
+        new MemberFailureChecker(Cluster, _faultTracker, _faultInjector).Subscribe();
+    }
+
+    public SimulatedCluster Cluster { get; }
+
+    public StoreFeatures StoreFeatures => _scenario.StoreFeatures;
+
+    /// <summary>A request timeout that is long enough for the scenario's slow flushes.</summary>
+    public long SlowDiskTimeoutMicros => 5 * _scenario.FlushMicrosMax;
+
+    public bool HasEverDiverged => Cluster.Nodes.Any(node => _faultTracker.DivergenceChangeCount(node.Id) > 0);
+
+    public void Dispose()
+    {
+        foreach ((NodeId member, IStateMachine machine) in _machines)
+            _workload.Close(member, machine);
+    }
+
+    /// <summary>Whether a member's stored state was damaged.</summary>
+    public bool IsDamaged(SimulatedNode node) => _faultTracker.IsDamaged(node.Id);
+
+    /// <inheritdoc cref="ProgressChecker.OnDamageFound"/>
+    public void OnDamageFound(SimulatedNode node, Func<bool> isRepaired) => _progressChecker?.OnDamageFound(node, isRepaired);
+
+    /// <summary>Lets virtual time pass.</summary>
+    public Task DelayAsync(long micros)
+    {
+        TaskCompletionSource elapsed = new();
+        Cluster.Events.ScheduleAfter(micros, elapsed.SetResult);
+        return elapsed.Task;
+    }
+
+    /// <summary>Starts tracking whether a member's responses can be trusted.</summary>
+    public ResponseTrustTracker CreateTrustTracker(SimulatedNode node) => new(_faultTracker, node);
+
+    /// <summary>Runs the scenario to its end, or to the first violation.</summary>
+    public ScenarioResult Execute()
+    {
+        string? failure = null;
+        SynchronizationContext? context = SynchronizationContext.Current;
+        // Without a synchronization context, continuations run inline on this thread, which keeps the run deterministic.
+        SynchronizationContext.SetSynchronizationContext(null);
+        try
+        {
+            RunSafetyPhase();
+            new LivenessChecker(this, _scenario, _workload, _faultTracker, _faultInjector, _random).Verify();
+            failure = FormatViolations(_workload.Judge());
+        }
+        catch (Exception e)
+        {
+            // Any exception from a user's checks fails the seed.
+            Exception? cause = e is SimulationException ? e.InnerException : e;
+            failure = cause is null or SimulationException ? e.Message : $"{e.Message}\n{cause}";
+        }
+        finally
+        {
+            SynchronizationContext.SetSynchronizationContext(context);
+        }
+        return new ScenarioResult
+        {
+            Scenario = _scenario,
+            Failure = failure,
+            IsUndecided = _workload.IsUndecided,
+            TraceHash = Cluster.Trace.Value,
+            SimulatedMicros = Cluster.NowMicros,
+            Actions = _actionCount,
+            Commands = Cluster.Checks.CommandCount,
+        };
+    }
+
+    /// <summary>Stops a node permanently.</summary>
+    public void ShutDown(SimulatedNode node)
+    {
+        node.Crash();
+        if (_machines.Remove(node.Id, out IStateMachine? machine))
+            _workload.Close(node.Id, machine);
+    }
+
+    private static string? FormatViolations(IReadOnlyList<string> violations) => violations.Count == 0
+        ? null
+        : string.Join('\n', violations.Take(5).Append(violations.Count > 5 ? $"and {violations.Count - 5} more" : "")).TrimEnd();
+
+    private void RunSafetyPhase()
+    {
+        foreach (ScenarioStep step in _scenario.Steps)
+            Cluster.Events.ScheduleAfter(step.AtMicros, () => RunStep(step));
+        _progressChecker = _scenario.RequiresProgress ? new ProgressChecker(this, _scenario, _workload) : null;
+        _progressChecker?.Begin();
+        for (long at = 0; at < _scenario.RunMicros; at += PollMicros)
+        {
+            AdvanceTime(Math.Min(PollMicros, _scenario.RunMicros - at));
+            _progressChecker?.Check();
+        }
+        _progressChecker?.Finish();
+        if (_scenario.HoldsFormat && !_faultInjector.WasFormatActivationRequested && Cluster.Checks.NewestFormat != Cluster.Options.Formats.Min)
+        {
+            throw new SimulationException(
+                $"Seed {_scenario.Seed}: log format {Cluster.Checks.NewestFormat} is in use, although it was never activated.");
+        }
+    }
+
+    /// <summary>Advances virtual time, and throws if a guarded task has failed.</summary>
+    public void AdvanceTime(long micros)
+    {
+        Cluster.Run(micros);
+        _workload.Poll(fault: null);
+        if (_failure is not null)
+            throw new SimulationException($"Seed {_scenario.Seed}: {_failure.Message}", _failure);
+    }
+
+    private void RunStep(ScenarioStep step)
+    {
+        if (!step.IsAction)
+        {
+            Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
+            _faultInjector.Run(step.Words);
+            _progressChecker?.RecordStep(step.Words);
+            _workload.Poll(step.Words);
+            return;
+        }
+        string[] words = step.Words.Split(' ', 4);
+        SimulatedNode node = Cluster.Node(new NodeId(long.Parse(words[2], CultureInfo.InvariantCulture)));
+        _progressChecker?.RecordStep(node, words[3]);
+        if (node.IsWorking && _busyClients.Add(words[1]))
+            _ = FailRunOnErrorAsync(ActAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
+    }
+
+    private async Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random)
+    {
+        _actionCount++;
+        Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} at n{node.Id}: {words}");
+        await _workload.ActAsync(client, node, words, random).ConfigureAwait(false);
+        Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {client} ends: {words}");
+        _busyClients.Remove(client);
+    }
+
+    /// <summary>Fails the run if the task throws.</summary>
+    public async Task FailRunOnErrorAsync(Task task)
+    {
+        try
+        {
+            await task.ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            _failure ??= e;
+        }
+    }
+
+    // A diverged member's state may violate the invariants until it is rebuilt.
+    private void Check(SimulatedNode node)
+    {
+        if (!_faultTracker.IsDiverged(node.Id))
+            _workload.Check(node);
+    }
+
+    private IStateMachine Open(NodeId member, IStorageDirectory directory)
+    {
+        if (_machines.Remove(member, out IStateMachine? former))
+            _workload.Close(member, former);
+        return _machines[member] = _workload.Open(member, directory);
+    }
+}

@@ -1,0 +1,134 @@
+using System.Globalization;
+using System.Text;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Disk;
+using RaftKv.Testing.Histories;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// Writes and deletes secrets, and erases them. A member that reports an erasure as done must have no earlier secret in any file, even after a power
+/// failure. The workload's other checks show that no live data is lost.
+/// </summary>
+internal sealed class ErasureWorkload(KeyValueWorkload workload)
+{
+    // The secrets, each with the revision that deleted it.
+    private readonly List<(byte[] Marker, long Revision, bool WasRetried)> _secrets = [];
+    private long _erasedRevision;
+    private bool _isWriting;
+
+    /// <summary>The revision of the newest erasure that any member has applied.</summary>
+    public long ErasedRevision => _erasedRevision = workload.Cluster.Nodes
+        .Select(static node => (node.Machine as KeyValueStateMachine)?.Erasure.Revision ?? 0).Append(_erasedRevision).Max();
+
+    /// <summary>Adds secrets and erasures to some scenarios, and power failures that are likely to interrupt the erasures.</summary>
+    public static Scenario AddErasureSteps(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("erasures");
+        if (!random.Chance(scenario.Build == SimulatedBuilds.Last ? 0.5 : 0.1))
+            return scenario;
+        List<ScenarioStep> steps = [.. scenario.Steps];
+        void Add(long at, FormattableString words) => steps.Add(new ScenarioStep(at, FormattableString.Invariant(words)));
+        int RandomMember() => 1 + random.Next(scenario.Members);
+        for (long at = random.Next(300_000L); at < scenario.RunMicros; at += 1 + random.Next(600_000L))
+            Add(at, $"do x{steps.Count} {RandomMember()} secret {random.NextUInt64():x16} {random.Next(2) * random.Next(1500)}");
+        bool cutsPower = random.Chance(0.5);
+        for (long at = 1_000_000 + random.Next(3_000_000L); at < scenario.RunMicros; at += 1 + random.Next(5_000_000L))
+        {
+            Add(at, $"do x{steps.Count} {RandomMember()} erase");
+            (int victim, long powerCutAt) = (RandomMember(), at + random.Next(600_000L));
+            if (!cutsPower)
+                continue;
+            Add(powerCutAt, $"{(random.Chance(0.5) ? "power" : "storepower")} {victim} {1 + random.Next(40)}");
+            Add(powerCutAt + 1 + random.Next(1_500_000L), $"start {victim}");
+        }
+        return scenario.With([.. steps.Where(step => step.AtMicros < scenario.RunMicros).OrderBy(static step => step.AtMicros)]);
+    }
+
+    /// <summary>Puts a secret in a key and a value, and deletes it with a response that its session keeps.</summary>
+    public async Task WriteSecretAsync(string client, SimulatedNode node, string marker, long padding)
+    {
+        (string key, string value) = ($"secret/{marker}", marker + new string('x', (int)padding));
+        // A page may store the beginning of a key apart from its rest.
+        byte[] pattern = Encoding.ASCII.GetBytes(marker[4..]);
+        int proposals = 0;
+        void CountProposal(ReadOnlyMemory<byte> command) => proposals += command.Span.IndexOf(pattern) >= 0 ? 1 : 0;
+        workload.Cluster.OnProposing += CountProposal;
+        StoreAnswer? deletion = await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
+            ? null
+            : await workload.CallAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
+        workload.Cluster.OnProposing -= CountProposal;
+        if (deletion is { Succeeded: true })
+            _secrets.Add((pattern, deletion.Revision, WasRetried: proposals > 2));
+    }
+
+    public async Task EraseAsync(SimulatedNode node)
+    {
+        if (!node.IsWorking)
+            return;
+        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
+        Task<ErasureStatus> erasureTask = workload.Store(node).EraseAsync(TimeSpan.FromSeconds(5));
+        await KeyValueWorkload.WaitForTaskOrProcessExitAsync(erasureTask, node).ConfigureAwait(false);
+        if (!erasureTask.IsCompleted || erasureTask.Exception?.InnerException is RaftKvException or ObjectDisposedException || !trust.IsTrusted)
+            return;
+        ErasureStatus status = await erasureTask.ConfigureAwait(false);
+        IEnumerable<SimulatedNode> finishedMembers = workload.TrustedMembers().Where(
+            member => status.Members.Any(report => report.NodeId == member.Id && report.IsDone));
+        if (finishedMembers.SelectMany(member => FindSecrets(member, status.Revision)).FirstOrDefault() is { } found)
+            throw new SimulationException(found);
+    }
+
+    /// <summary>Whether every sound member has finished the last erasure that was requested, even if its caller has crashed.</summary>
+    public bool IsSettled()
+    {
+        if (workload.TrustedMembers().FirstOrDefault() is not { } member)
+            return true;
+        // The watches learn of a revision without changes only with the next change.
+        if (Machine(member).Erasure.RequestedRevision == Machine(member).Store.Revision && !_isWriting)
+            workload.FailRunOnError(WriteAsync(member));
+        return Machine(member).Erasure.PendingRevision == 0 && (ErasedRevision == 0 || workload.TrustedMembers().All(IsDone));
+    }
+
+    public IEnumerable<string> FindViolations() => workload.TrustedMembers().SelectMany(node => FindSecrets(node, Machine(node).Erasure.Revision));
+
+    private static KeyValueStateMachine Machine(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
+
+    // A member with a new disk inherits the report of the old one, so look at its files too.
+    private static bool IsDone(SimulatedNode node)
+    {
+        MvccStore store = Machine(node).Store;
+        using MvccReadTransaction view = store.BeginRead();
+        long revision = ErasureRecord.Read(view).Revision;
+        return revision == 0 || (ErasureReport.Read(view, node.Id)?.Step == ErasureStep.Done && store.ErasedRevision >= revision
+            && node.Disk.Files().Contains(FormattableString.Invariant($"erased-0-{revision}")));
+    }
+
+    private async Task WriteAsync(SimulatedNode node)
+    {
+        _isWriting = true;
+        await workload.WriteAsync(node).ConfigureAwait(false);
+        _isWriting = false;
+    }
+
+    // A distorted state may have kept a secret. The simulated log store cannot erase, and members report that.
+    private IEnumerable<string> FindSecrets(SimulatedNode node, long revision)
+    {
+        SimulatedDisk disk = node.Disk.CopyFlushed();
+        return workload.HasEverDiverged ? [] :
+            from path in disk.Files()
+            where path != SimulatedLogStore.Path
+            let content = disk.ReadFile(path)
+            from secret in _secrets
+            // The abandoned attempt of a retried write can enter the log at any later time. It never reaches the store.
+            where !secret.WasRetried || path.EndsWith(MvccStore.FileName, StringComparison.Ordinal)
+            where secret.Revision <= revision && content.AsSpan().IndexOf(secret.Marker) >= 0
+            select string.Create(
+                CultureInfo.InvariantCulture,
+                $"member {node.Id} has erased up to revision {revision}, but {path} holds a secret that was deleted at {secret.Revision}");
+    }
+}

@@ -1,0 +1,26 @@
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// Further workloads that run on the members of a <see cref="KeyValueWorkload"/>. The simulator's program implements this, because jobs and queue
+/// handlers need RaftKv.Hosting, and this package must not depend on ASP.NET Core.
+/// </summary>
+internal interface IApplicationWorkload
+{
+    /// <summary>The quota of every member's store, or 0 for none.</summary>
+    long StoreBytesMax { get; }
+
+    /// <summary>Runs a client action that begins with <c>app</c>.</summary>
+    Task ActAsync(string[] words, SimulatedNode node, SplittableRandom random);
+
+    /// <inheritdoc cref="Scenarios.Workload.Poll"/>
+    void Poll(string? fault);
+
+    /// <summary>Stops the application's background work on a member that shuts down gracefully.</summary>
+    Task StopAsync(SimulatedNode node);
+
+    /// <summary>Called once after all faults are healed. Completes the outstanding work and checks it, within a deadline of its own.</summary>
+    Task FinishAsync();
+}

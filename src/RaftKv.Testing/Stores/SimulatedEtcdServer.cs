@@ -1,0 +1,92 @@
+using Google.Protobuf;
+using Grpc.Core;
+using RaftKv.Etcd;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Services;
+using RaftKv.Etcd.Wire;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+using RaftKv.Transactions;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>Serves one client's requests from the members' stores, with the real server's translation of messages and errors.</summary>
+/// <remarks>It has only the calls for keys and sessions. Watches, leases and users are not simulated.</remarks>
+internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSessions)
+{
+    /// <summary>How many responses came from members with a diverged state.</summary>
+    public long UntrustedResponseCount { get; private set; }
+
+    /// <summary>Returns a response or an error status. Both are null if the member's process ended first.</summary>
+    public async Task<(IMessage? Response, Status? Error)> ServeAsync(SimulatedNode node, IMessage request, Metadata? headers)
+    {
+        KeyValueStore store = workload.Store(node);
+        if (!hasSessions && request is OpenSessionRequest)
+            return (null, new Status(StatusCode.Unimplemented, "unknown service raftkvpb.Writes"));
+        if (headers?.GetValue("hasleader") == "true" && store.Leader is null)
+            return (null, EtcdErrorStatus.NoLeader);
+        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
+        Task<IMessage> responseTask = RunAsync(store, request);
+        await KeyValueWorkload.WaitForTaskOrProcessExitAsync(responseTask, node).ConfigureAwait(false);
+        UntrustedResponseCount += trust.IsTrusted ? 0 : 1;
+        if (responseTask.IsCompletedSuccessfully)
+            return (await responseTask.ConfigureAwait(false), null);
+        return (null, responseTask.Exception?.InnerException is { } failure ? StatusOf(failure, request) : null);
+    }
+
+    private static ResponseHeader Header(OperationResult result) => new() { Revision = result.Revision };
+
+    private static async Task<IMessage> RunAsync(KeyValueStore store, IMessage request)
+    {
+        switch (request)
+        {
+            case OpenSessionRequest:
+                return new OpenSessionResponse { Session = await store.OpenWriteSessionAsync().ConfigureAwait(false) };
+            case SessionWrite write:
+                return await WriteInSessionAsync(store, write).ConfigureAwait(false);
+            case RangeRequest range:
+                RangeResult found =
+                    await store.RangeAsync(
+                        WireConverter.Range(range.Key, range.RangeEnd), TxnRequestConverter.ToOptions(range)).ConfigureAwait(false);
+                return WireConverter.Range(found, Header(found));
+            case PutRequest put:
+                PutResult stored = await store.PutAsync(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(put)).ConfigureAwait(false);
+                return WireConverter.ToPutResponse(stored, Header(stored));
+            case TxnRequest transaction:
+                TransactionResult txnResult = await store.TransactAsync(TxnRequestConverter.Read(transaction)).ConfigureAwait(false);
+                return TxnResponseConverter.ToResponse(transaction, txnResult, Header(txnResult));
+            default:
+                throw new SimulationException($"{request.Descriptor.Name} is not simulated.");
+        }
+    }
+
+    private static async Task<SessionResult> WriteInSessionAsync(KeyValueStore store, SessionWrite write)
+    {
+        WriteId id = new(write.Session, write.Slot, write.Sequence);
+        if (write.Put is { } put)
+        {
+            Operation operation = Operation.Put(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(put));
+            PutResult stored = await SessionWriteExecutor.WriteAsync<PutResult>(store, operation, id, default).ConfigureAwait(false);
+            return new SessionResult { Id = write.Id, Put = WireConverter.ToPutResponse(stored, Header(stored)) };
+        }
+        TxnRequest transaction = write.Txn ?? throw new SimulationException($"{write.RequestCase} is not simulated.");
+        Operation nested = Operation.Nested(TxnRequestConverter.Read(transaction));
+        TransactionResult txnResult = await SessionWriteExecutor.WriteAsync<TransactionResult>(store, nested, id, default).ConfigureAwait(false);
+        return new SessionResult { Id = write.Id, Txn = TxnResponseConverter.ToResponse(transaction, txnResult, Header(txnResult)) };
+    }
+
+    private Status StatusOf(Exception failure, IMessage request)
+    {
+        Status? status = EtcdErrorMapper.Translate(failure, isRead: request is RangeRequest);
+        // No run fills the default session table, so no session may have been evicted.
+        if (status?.Detail == WriteStatusMessages.UnknownSession && !workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions)
+            && !workload.HasEverDiverged)
+            FailRun("A write session was reported as unknown, although the session table is too large to have evicted it.");
+        if (status is null && (failure is SimulationException || !workload.HasEverDiverged))
+            FailRun($"A remote call failed: {failure}");
+        return status ?? new Status(StatusCode.Unknown, failure.Message);
+    }
+
+    // Throw from a separate event, because the client would treat an exception here as a broken connection.
+    private void FailRun(string reason) => workload.Cluster.Events.ScheduleAfter(0, () => throw new SimulationException(reason));
+}

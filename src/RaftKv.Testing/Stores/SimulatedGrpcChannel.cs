@@ -1,0 +1,173 @@
+using System.Threading.Channels;
+using Google.Protobuf;
+using Grpc.Core;
+using RaftKv.Client.Connections;
+using RaftKv.Etcd.Wire;
+using RaftKv.Raft;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// Replaces gRPC between a client and one member. When the connection breaks, the request may be lost, be served at once, or be served after later
+/// attempts. Failures have the statuses and exceptions that gRPC for .NET reports.
+/// </summary>
+internal sealed class SimulatedGrpcChannel(
+    KeyValueWorkload workload, SimulatedEtcdServer api, SimulatedNode node, SplittableRandom random, Action onClosed)
+    : CallInvoker, IGrpcChannel
+{
+    private const long LatencyMicrosMax = 500;
+    private const long LateDeliveryMicrosMax = 500_000;
+    private const double DisconnectChance = 0.25;
+
+    public CallInvoker Invoker => this;
+
+    private bool IsListening => node.IsWorking;
+
+    public async Task ProbeAsync(CancellationToken cancellationToken)
+    {
+        await workload.PauseAsync(random.Next(LatencyMicrosMax)).ConfigureAwait(false);
+        if (!node.IsWorking)
+            throw ConnectionRefused();
+    }
+
+    public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => new(
+        CallAsync<TResponse>((IMessage)((IDeepCloneable<TRequest>)request).Clone(), options),
+        Task.FromResult(Metadata.Empty), static () => Status.DefaultSuccess, static () => Metadata.Empty, static () => { });
+
+    public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options)
+    {
+        object stream = new WriteBatchStream(this, options.Headers);
+        return new AsyncDuplexStreamingCall<TRequest, TResponse>(
+            (IClientStreamWriter<TRequest>)stream, (IAsyncStreamReader<TResponse>)stream,
+            Task.FromResult(Metadata.Empty), static () => Status.DefaultSuccess, static () => Metadata.Empty, static () => { });
+    }
+
+    public override TResponse BlockingUnaryCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => throw new NotSupportedException();
+
+    public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => throw new NotSupportedException();
+
+    public override AsyncClientStreamingCall<TRequest, TResponse> AsyncClientStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options) => throw new NotSupportedException();
+
+    public void Dispose()
+    {
+    }
+
+    private static HttpRequestException ConnectionRefused() => new(HttpRequestError.ConnectionError, "Connection refused");
+
+    private static RpcException Unavailable(Exception cause) => new(new Status(StatusCode.Unavailable, cause.Message, cause));
+
+    private async Task<TResponse> CallAsync<TResponse>(IMessage request, CallOptions options)
+    {
+        TaskCompletionSource<IMessage> call = new();
+        using CancellationTokenRegistration registration =
+            options.CancellationToken.Register(() => call.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
+        void Fail(RpcException error) => call.TrySetException(error);
+        if (node.IsWorking)
+            Send([request], options.Headers, (_, response) => call.TrySetResult(response), (_, error) => Fail(new RpcException(error)), Fail);
+        else
+            ScheduleWithin(LatencyMicrosMax, () => Fail(Unavailable(ConnectionRefused())));
+        return (TResponse)await call.Task.ConfigureAwait(false);
+    }
+
+    // Sends requests in one message over an established connection.
+    private void Send<T>(
+        T[] requests, Metadata? headers, Action<T, IMessage> onResponse, Action<T, Status> onError, Action<RpcException> onDisconnect)
+        where T : IMessage
+    {
+        bool willDisconnect = random.Chance(DisconnectChance);
+        bool evictsSession = willDisconnect && requests is [SessionWrite, ..] && workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions)
+            && random.Chance(0.5);
+        if (willDisconnect && !evictsSession)
+            Disconnect();
+        if (willDisconnect && !evictsSession && random.Chance(0.2))
+            return;
+        ScheduleWithin(willDisconnect && random.Chance(0.3)
+            ? LateDeliveryMicrosMax
+            : LatencyMicrosMax, () => Array.ForEach(requests, request => _ = ServeAsync(request)));
+
+        void Disconnect() => ScheduleWithin(LatencyMicrosMax, () =>
+        {
+            onClosed();
+            onDisconnect(Unavailable(new IOException("Connection reset by peer")));
+        });
+
+        async Task ServeAsync(T request)
+        {
+            (IMessage? response, Status? error) = node.IsWorking ? await api.ServeAsync(node, request, headers).ConfigureAwait(false) : default;
+            if (evictsSession)
+            {
+                // Fill the session table from other clients before this client notices that its response is lost.
+                for (int opened = 0; opened < StoreFeatureSetup.SessionsMax(workload.StoreFeatures) && node.IsWorking; opened++)
+                    await api.ServeAsync(node, new OpenSessionRequest(), headers).ConfigureAwait(false);
+                Disconnect();
+            }
+            if (willDisconnect)
+                return;
+            if (response is not null)
+                ScheduleWithin(LatencyMicrosMax, () => onResponse(request, response));
+            else if (error is { } status)
+                ScheduleWithin(LatencyMicrosMax, () => onError(request, status));
+            else
+                Disconnect();
+        }
+    }
+
+    private void ScheduleWithin(long microsMax, Action arrive) => workload.Cluster.Events.ScheduleAfter(random.Next(microsMax), arrive);
+
+    // The stream of writes. The server accepts it with an empty batch.
+    private sealed class WriteBatchStream : IClientStreamWriter<WriteBatch>, IAsyncStreamReader<ResultBatch>
+    {
+        private readonly Channel<ResultBatch> _results = Channel.CreateUnbounded<ResultBatch>(new() { AllowSynchronousContinuations = true });
+        private readonly SimulatedGrpcChannel _channel;
+        private readonly Metadata? _headers;
+
+        public WriteBatchStream(SimulatedGrpcChannel channel, Metadata? headers)
+        {
+            (_channel, _headers) = (channel, headers);
+            channel.ScheduleWithin(LatencyMicrosMax, () =>
+            {
+                if (channel.IsListening)
+                    _results.Writer.TryWrite(new ResultBatch());
+                else
+                    End(Unavailable(ConnectionRefused()));
+            });
+        }
+
+        public WriteOptions? WriteOptions { get; set; }
+
+        public ResultBatch Current { get; private set; } = new();
+
+        public async Task<bool> MoveNext(CancellationToken cancellationToken)
+        {
+            if (!await _results.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
+                return false;
+            Current = await _results.Reader.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+            return true;
+        }
+
+        public Task WriteAsync(WriteBatch message)
+        {
+            _channel.Send<SessionWrite>(
+                [.. message.Clone().Writes],
+                _headers,
+                (_, result) => Deliver((SessionResult)result),
+                (write, error) => Deliver(new() { Id = write.Id, Failure = new() { Code = (int)error.StatusCode, Message = error.Detail } }),
+                End);
+            return Task.CompletedTask;
+        }
+
+        // A client without a user completes a stream only after it has ended.
+        public Task CompleteAsync() => Task.CompletedTask;
+
+        private void Deliver(SessionResult result) => _results.Writer.TryWrite(new ResultBatch { Results = { result } });
+
+        private void End(RpcException error) => _results.Writer.TryComplete(error);
+    }
+}

@@ -1,0 +1,34 @@
+using RaftKv.Raft;
+using RaftKv.Testing.Scenarios;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// Adds store features and the steps of <see cref="WriteOutcomeWorkload"/> to a random scenario. Each is drawn independently of the faults.
+/// </summary>
+internal static class WriteOutcomeStepGenerator
+{
+    private const int ClientCount = 4;
+
+    private static readonly string[] Kinds =
+        ["compact", "put", "swap", "update", "count", "enqueue", "take", "guarded", "sessions", "overload"];
+
+    public static Scenario AddOutcomeSteps(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("outcomes");
+        List<ScenarioStep> steps = [.. scenario.Steps];
+        string[] kinds = random.Chance(0.6) ? [.. Kinds.Where(_ => random.Chance(0.7))] : [];
+        long pauseMicrosMax = 200_000 + random.Next(800_000);
+        for (long at = random.Next(pauseMicrosMax), number = 1; kinds.Length > 0 && at < scenario.RunMicros; number++)
+        {
+            (int client, int member) = (1 + random.Next(ClientCount), 1 + random.Next(scenario.Members));
+            string kind = kinds[random.Next(kinds.Length)];
+            steps.Add(new ScenarioStep(at, FormattableString.Invariant($"do o{client} {member} outcome {kind} {number}")));
+            at += 1 + random.Next(pauseMicrosMax);
+        }
+        Scenario extended = scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
+        foreach (StoreFeatures feature in Enum.GetValues<StoreFeatures>())
+            extended.StoreFeatures |= random.Chance(0.3) ? feature : StoreFeatures.None;
+        return extended;
+    }
+}

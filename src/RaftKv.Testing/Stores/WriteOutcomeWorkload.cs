@@ -1,0 +1,206 @@
+using System.Globalization;
+using RaftKv.Coordination;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+using RaftKv.Transactions;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// Writes through the APIs that are built on transactions, both embedded and remote, and records each reported outcome in an
+/// <see cref="WriteOutcomeChecker"/>. Several callers act at once, so that they conflict and share batches.
+/// </summary>
+internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
+{
+    private const int CallerCount = 3;
+
+    // Enough concurrent reads that some of them share a request.
+    private const int ReaderCount = Client.Calls.ReadBatcher.InFlightRequestsMax + 2;
+    private const int OverloadMicrosMax = 2_500_000;
+    private const string SharedKey = WriteOutcomeChecker.Prefix + "shared";
+    private const string TotalKey = WriteOutcomeChecker.Prefix + "tally";
+
+    // A response with a value of this size is too large for a session to keep.
+    private const int LargeValueBytes = 1100;
+
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(2);
+
+    private readonly WriteOutcomeChecker _checker = new();
+
+    // These clients live for the whole run, so that their sessions become old enough to be evicted.
+    private readonly SimulatedRemoteClient?[] _clients = new SimulatedRemoteClient?[CallerCount];
+
+    public Task ActAsync(string client, SimulatedNode node, string kind, long number, SplittableRandom random)
+    {
+        if (kind == "overload")
+        {
+            node.OverloadedUntilMicros = workload.Now + random.Next(OverloadMicrosMax);
+            if (!workload.StoreFeatures.HasFlag(StoreFeatures.TightMemoryBudget))
+                return Task.CompletedTask;
+            // Only the short timeout can expire during the overload. Overload the next member too, because remote clients retry there.
+            (workload.NextMember(node).OverloadedUntilMicros, kind) = (node.OverloadedUntilMicros, "put");
+        }
+        if (kind == "compact")
+            return CompactNewestAsync(client, node, number);
+        return Task.WhenAll(Enumerable.Range(0, kind is "take" or "guarded" ? 1 : CallerCount).Select(caller => CallAsync(
+            node, kind, FormattableString.Invariant($"{WriteOutcomeChecker.Prefix}{kind}/{number}/"), caller, random.Fork($"{caller}"))));
+    }
+
+    public List<string> FindViolations(MvccStore store)
+    {
+        using MvccReadTransaction view = store.BeginRead();
+        List<string> violations = [.. _checker.FindViolations(view)];
+        long updates = WriteOutcomeChecker.CountPuts(view, WriteOutcomeChecker.Prefix + "update/");
+        if (!workload.HasEverDiverged && WriteOutcomeChecker.ReadNumber(view, TotalKey) is var total && total != updates)
+        {
+            violations.Add(
+                $"optimistic transactions are not serializable: {updates} transactions have committed an increment, but the sum is {total}");
+        }
+        return violations;
+    }
+
+    private static string LargeValue(long number) => number.ToString(CultureInfo.InvariantCulture).PadLeft(LargeValueBytes, '0');
+
+    // Returns whether the store reported that the caller's writes were applied.
+    private static async Task<bool> WriteAsync(IKeyValueStore store, string kind, string keyPrefix, string markerKey, int caller)
+    {
+        switch (kind)
+        {
+            case "put":
+                await store.PutAsync(markerKey, "").ConfigureAwait(false);
+                return true;
+            case "swap":
+                long modRevision = (await store.GetAsync(SharedKey).ConfigureAwait(false))?.ModRevision ?? 0;
+                Transaction swap = Transaction.When(Compare.ModRevision(SharedKey).Equal(modRevision))
+                    .Then(Operation.Get(SharedKey), Operation.Put(SharedKey, LargeValue(modRevision)), Operation.Put(markerKey, ""))
+                    .Else(Operation.Get(SharedKey));
+                return (await store.TransactAsync(swap).ConfigureAwait(false)).Succeeded;
+            case "update":
+                return await store.TransactAsync(async transaction =>
+                {
+                    transaction.Put(
+                        TotalKey, LargeValue(WriteOutcomeChecker.ReadNumber(await transaction.GetAsync(TotalKey).ConfigureAwait(false)) + 1));
+                    transaction.Put(markerKey, "");
+                    return true;
+                }).ConfigureAwait(false);
+            case "count":
+                await store.Counters.AddAsync(keyPrefix, IncrementOfCaller(caller)).ConfigureAwait(false);
+                return true;
+            case "enqueue":
+                await store.Queues.EnqueueAsync(markerKey, "item"u8.ToArray()).ConfigureAwait(false);
+                return true;
+            case "take":
+                return await TakeAsync(store, keyPrefix + "queue", markerKey).ConfigureAwait(false);
+            case "guarded":
+                return await WriteUnderLockAsync(store, keyPrefix + "lock", markerKey).ConfigureAwait(false);
+            default:
+                throw new FormatException($"'{kind}' is not a valid kind of write.");
+        }
+    }
+
+    // Each caller adds a different power of ten to a counter, so that one decimal digit counts its increments.
+    private static long IncrementOfCaller(int caller) => (long)Math.Pow(10, caller);
+
+    private static async Task<bool> TakeAsync(IKeyValueStore store, string queue, string markerKey)
+    {
+        // If the enqueue fails, the take below just times out.
+        Task enqueued = store.Queues.EnqueueAsync(queue, KeyRange.Bytes(LargeValue(0))).AsTask();
+        await enqueued.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (await TryAcquireAsync(
+            store.Queues.TakeAsync(queue, new WaitOptions { TimeToLive = WaitLimit, WaitTimeout = WaitLimit })).ConfigureAwait(false)
+            is not { } item)
+        {
+            return false;
+        }
+        await using (item.ConfigureAwait(false))
+            await item.CompleteAsync([Operation.Put(markerKey, ""), Operation.Get(SharedKey)]).ConfigureAwait(false);
+        return true;
+    }
+
+    private static async Task<bool> WriteUnderLockAsync(IKeyValueStore store, string name, string markerKey)
+    {
+        LockOptions options = new() { TimeToLive = WaitLimit, WaitTimeout = WaitLimit };
+        if (await TryAcquireAsync(store.Locks.AcquireAsync(name, options)).ConfigureAwait(false) is not { } handle)
+            return false;
+        await using (handle.ConfigureAwait(false))
+            await handle.TransactAsync(Transaction.Always(Operation.Put(markerKey, ""), Operation.Get(SharedKey))).ConfigureAwait(false);
+        return true;
+    }
+
+    // Returns the default if the call fails. The caller then holds nothing, so an exception that reports the call as applied fails the run.
+    private static async Task<T?> TryAcquireAsync<T>(ValueTask<T> acquisition)
+    {
+        try
+        {
+            return await acquisition.ConfigureAwait(false);
+        }
+        catch (RaftKvException error) when (error.Outcome != WriteOutcome.Applied)
+        {
+            return default;
+        }
+    }
+
+    // A linearizable read must see an acknowledged write, at any member and after any number of retries.
+    private async Task ReadBackAsync(SimulatedRemoteClient caller, string markerKey)
+    {
+        try
+        {
+            if (await caller.Client.GetAsync(markerKey).ConfigureAwait(false) is null && !workload.HasEverDiverged)
+                throw new SimulationException($"A remote read missed the acknowledged write {markerKey}.");
+        }
+        catch (RaftKvException error) when (error.Outcome == WriteOutcome.NotApplied)
+        {
+            // No member served the read in time.
+        }
+    }
+
+    // Writes and then compacts at once, so that a lagging member applies both in one batch, before any watch has seen the writes.
+    private async Task CompactNewestAsync(string client, SimulatedNode node, long number)
+    {
+        for (int put = 0; put < 2; put++)
+            await workload.CallAsync(client, node, FormattableString.Invariant($"put burst {number}.{put}")).ConfigureAwait(false);
+        if (node.IsWorking && workload.CreateTrustTracker(node).IsTrusted)
+            await workload.CompactAsync(node, workload.Store(node).Status.Revision).ConfigureAwait(false);
+    }
+
+    private async Task CallAsync(SimulatedNode node, string kind, string keyPrefix, int caller, SplittableRandom random)
+    {
+        // An earlier caller's write may have crashed the member.
+        if (!node.IsWorking)
+            return;
+        if (kind == "sessions")
+        {
+            await KeyValueWorkload.WaitForTaskOrProcessExitAsync(workload.Store(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
+            return;
+        }
+        bool isRemote = kind is not ("take" or "guarded") && random.Chance(0.5);
+        SimulatedRemoteClient? client = isRemote ? _clients[caller] ??= new SimulatedRemoteClient(workload, random) : null;
+        ResponseTrustTracker trust = workload.CreateTrustTracker(node);
+        long untrustedBefore = client?.UntrustedResponseCount ?? 0;
+        string markerKey = FormattableString.Invariant($"{keyPrefix}{caller}");
+        WriteOutcomeChecker.TrackedWrite entry = _checker.TrackWrite(
+            $"the {(isRemote ? "remote" : "embedded")} write {markerKey}",
+            view => kind == "count"
+                ? WriteOutcomeChecker.ReadNumber(view, keyPrefix) / IncrementOfCaller(caller) % 10
+                : WriteOutcomeChecker.CountPuts(view, markerKey));
+        Task<bool> writeTask = WriteAsync(client?.Client ?? (IKeyValueStore)workload.Store(node), kind, keyPrefix, markerKey, caller);
+        await (client is null ? KeyValueWorkload.WaitForTaskOrProcessExitAsync(writeTask, node) : writeTask).ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing);
+        bool isTrusted = client is null ? trust.IsTrusted : client.UntrustedResponseCount == untrustedBefore;
+        entry.ShouldCheck = () => isTrusted && !(kind == "count" && workload.HasEverDiverged);
+        entry.Outcome = writeTask.Exception?.InnerException switch
+        {
+            null when writeTask.IsCompletedSuccessfully => await writeTask.ConfigureAwait(false) ? WriteOutcome.Applied : WriteOutcome.NotApplied,
+            RaftKvException error => error.Outcome,
+            null or ObjectDisposedException => WriteOutcome.Unknown,
+            not SimulationException when workload.HasEverDiverged => WriteOutcome.Unknown,
+            var unexpected => throw new SimulationException($"{entry.Description} failed: {unexpected}"),
+        };
+        if (client is not null && entry.Outcome == WriteOutcome.Applied)
+            workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Client);
+        if (client is not null && isTrusted && entry.Outcome == WriteOutcome.Applied && kind is ("put" or "swap" or "update"))
+            await Task.WhenAll(Enumerable.Range(0, ReaderCount).Select(_ => ReadBackAsync(client, markerKey))).ConfigureAwait(false);
+    }
+}

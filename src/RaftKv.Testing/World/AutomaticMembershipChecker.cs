@@ -1,0 +1,43 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// Checks that no automatic membership change lowers the fault tolerance, or reduces the voters below the target. It uses the responses that the
+/// leader's core has received, not the policy's own conclusions.
+/// </summary>
+internal static class AutomaticMembershipChecker
+{
+    // The election timeout of simulated members.
+    private const int ElectionTicks = 10;
+
+    /// <summary>Checks a decision that has just been appended on top of a committed configuration.</summary>
+    public static void Verify(SimulatedCluster cluster, RaftCore leader, string decision)
+    {
+        RaftStatus status = leader.Status;
+        (Configuration before, Configuration after) = (leader.ConfigurationAt(status.Commit), status.Configuration);
+        if (after.Voters.Length < Math.Min(before.Voters.Length, cluster.Options.Voters))
+        {
+            throw new SimulationException(
+                $"Leader {status.Self} changed the configuration from {before} to {after}, with too few voters: {decision}");
+        }
+        if (FaultTolerance(after) < FaultTolerance(before))
+        {
+            throw new SimulationException(
+                $"Leader {status.Self} changed the configuration from {before} to {after}, which tolerates fewer failures: {decision}");
+        }
+
+        int FaultTolerance(Configuration members) => members.Voters.ToArray().Count(IsHealthy) - (members.Voters.Length / 2 + 1);
+
+        // Whether a voter is healthy. A voter that is being demoted because it is stopping counts as failed. A new voter must have caught up with the
+        // log.
+        bool IsHealthy(NodeId voter)
+        {
+            if (!after.Voters.Contains(voter) && cluster.Node(voter).WasStopRequested)
+                return false;
+            return voter == status.Self || status.Peers.Any(peer => peer.Peer == voter && peer is { HasAnswered: true, SilentTicks: < ElectionTicks }
+                && (before.IsVoter(voter) || (peer.State != PeerState.Snapshot && peer.Match > LogIndex.Zero)));
+        }
+    }
+}

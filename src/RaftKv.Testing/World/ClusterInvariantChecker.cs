@@ -1,0 +1,120 @@
+using System.Runtime.InteropServices;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>The invariants that must hold after every step, under any faults (Raft figure 3).</summary>
+internal sealed class ClusterInvariantChecker
+{
+    private readonly Dictionary<long, NodeId> _leaderByTerm = [];
+
+    // Indexed by log index. The payload is null if the entry is not a command, or was not applied yet.
+    private readonly List<(Term Term, byte[]? Payload)> _appliedCommands = [];
+    private readonly List<(Term Term, LogIndex Commit)> _lastTermAndCommit = [];
+    private readonly SingleClusterChecker _singleClusterChecker = new();
+    private readonly Dictionary<(GroupId Group, long Disk, long Count), uint> _hashes = [];
+
+    public DisruptiveElectionChecker ElectionChecker { get; } = new();
+
+    /// <summary>Commands applied anywhere so far, in the order of the log.</summary>
+    public IReadOnlyList<byte[]> History => [.. _appliedCommands.Select(command => command.Payload).OfType<byte[]>()];
+
+    /// <summary>How many commands were applied anywhere so far.</summary>
+    public long CommandCount { get; private set; }
+
+    /// <summary>Receives each command when it is first applied by any member, and so in log order.</summary>
+    public Action<Command>? OnCommitted { get; set; }
+
+    /// <summary>State Machine Safety: no two members apply different commands at one index.</summary>
+    public void CheckApplied(NodeId member, in Command command)
+    {
+        int index = (int)command.Position.Index.Value;
+        if (index >= _appliedCommands.Count)
+            CollectionsMarshal.SetCount(_appliedCommands, index + 1);
+        (Term Term, byte[]? Payload) recorded = _appliedCommands[index];
+        if (recorded.Payload is null)
+        {
+            _appliedCommands[index] = (command.Position.Term, command.Payload.ToArray());
+            CommandCount++;
+            OnCommitted?.Invoke(new Command(command.Position, _appliedCommands[index].Payload, command.Format));
+            return;
+        }
+        if (recorded.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(recorded.Payload))
+        {
+            throw new SimulationException(
+                $"Member {member} applied a command at {command.Position} that differs from the command applied earlier at the same log position.");
+        }
+    }
+
+    /// <summary>State Machine Safety for an <see cref="ExtraRaftGroup"/>: whether the same number of commands has always given this hash.</summary>
+    public bool MatchesRecordedHash(GroupId group, long incarnation, long count, uint hash) =>
+        _hashes.TryAdd((group, incarnation, count), hash) || _hashes[(group, incarnation, count)] == hash;
+
+    /// <summary>The newest log format that any member has seen.</summary>
+    public LogFormat NewestFormat { get; private set; } = LogFormat.First;
+
+    /// <summary>Checks that a member supports the log format of the configuration that it runs under.</summary>
+    public void CheckFormatSupported(SimulatedNode node, Configuration configuration)
+    {
+        if (configuration.Format.IsAtLeast(NewestFormat))
+            NewestFormat = configuration.Format;
+        if (!configuration.Voters.IsEmpty && node.ProcessFormats is var supported && !supported.Covers(configuration.Format))
+        {
+            throw new SimulationException(
+                $"Member {node.Id} supports only log format {supported}, but keeps running while format {configuration.Format} is active.");
+        }
+    }
+
+    public void AfterStep(List<SimulatedNode> nodes)
+    {
+        foreach (SimulatedNode node in nodes)
+        {
+            if (node.Core is not { } core)
+                continue;
+            if (core.Role == Role.Leader)
+                CheckLeader(node.Id, core.Term);
+            CheckMonotonic(node, core);
+            _singleClusterChecker.Check(node.Id, core);
+        }
+    }
+
+    /// <summary>Resets the checks for a crashed member, which may have lost its volatile term and commit index.</summary>
+    public void OnCrashed(NodeId member)
+    {
+        ElectionChecker.OnCrashed(member);
+        if (member.Value <= _lastTermAndCommit.Count)
+            _lastTermAndCommit[(int)member.Value - 1] = default;
+    }
+
+    /// <summary>Records that a member's disk is gone. If it was the last one, a new cluster may reuse the terms.</summary>
+    public void OnWiped(NodeId member)
+    {
+        if (_singleClusterChecker.OnWiped(member))
+            _leaderByTerm.Clear();
+    }
+
+    // Election Safety: at most one leader is elected in a term.
+    private void CheckLeader(NodeId member, Term term)
+    {
+        if (_leaderByTerm.TryAdd(term.Value, member))
+            return;
+        if (_leaderByTerm[term.Value] != member)
+            throw new SimulationException($"Members {_leaderByTerm[term.Value]} and {member} both lead in term {term}.");
+    }
+
+    private void CheckMonotonic(SimulatedNode node, RaftCore core)
+    {
+        int slot = (int)node.Id.Value - 1;
+        while (slot >= _lastTermAndCommit.Count)
+            _lastTermAndCommit.Add(default);
+        (Term Term, LogIndex Commit) before = _lastTermAndCommit[slot];
+        if (core.Term < before.Term || core.Commit < before.Commit)
+        {
+            throw new SimulationException(
+                $"Member {node.Id} went back from term {before.Term}, commit {before.Commit} to term {core.Term}, commit {core.Commit}.");
+        }
+        _lastTermAndCommit[slot] = (core.Term, core.Commit);
+    }
+}

@@ -1,0 +1,77 @@
+using RaftKv.Node.Driver;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// Checks that no member deposes a leader that is still in contact with a quorum (thesis 4.2.3 and 9.6). A member may raise its term only after a
+/// quorum has received its pre-vote request while out of contact with a leader. Contact is derived from the members' inputs and messages, not from
+/// their own state.
+/// </summary>
+internal sealed class DisruptiveElectionChecker
+{
+    private static readonly int ElectionTicks = new RaftOptions { Self = default }.ElectionTicks;
+
+    private readonly Dictionary<NodeId, LeaderContact> _contacts = [];
+    private readonly HashSet<(NodeId Voter, NodeId Candidate, Term Term)> _grantablePreVotes = [];
+
+    /// <summary>Called before a member handles an input.</summary>
+    public void OnInput(NodeId member, RaftCore core, NodeInput input)
+    {
+        LeaderContact? contact = _contacts.GetValueOrDefault(member);
+        switch (input)
+        {
+            case TickInput when contact is not null:
+                contact.TicksSinceHeartbeat++;
+                break;
+            case PeerGoneInput gone when gone.Peer == contact?.Heartbeat.From:
+                _contacts.Remove(member);
+                break;
+            case MessagesInput { Messages: [Heartbeat { Round: > 0 } heartbeat] } when heartbeat.Term >= core.Term:
+                _contacts[member] = new LeaderContact(heartbeat);
+                break;
+            case MessagesInput { Messages: [PreVoteRequest request] } when !IsInContact(core, contact):
+                _grantablePreVotes.Add((member, request.From, request.Term));
+                break;
+            default:
+                break;
+        }
+    }
+
+    /// <summary>
+    /// A heartbeat counts as contact only once it is answered, because a member drops messages while it repairs its log or installs a snapshot.
+    /// </summary>
+    public void OnSend(Message message)
+    {
+        if (message is HeartbeatResponse response && _contacts.GetValueOrDefault(response.From) is { } contact)
+            contact.IsAcknowledged |= (response.Term, response.Round) == (contact.Heartbeat.Term, contact.Heartbeat.Round);
+    }
+
+    public void OnCrashed(NodeId member) => _contacts.Remove(member);
+
+    /// <summary>A member has won its pre-vote and raised its term.</summary>
+    public void CheckCampaign(NodeId candidate, RaftCore core, Term term)
+    {
+        Configuration configuration = core.Status.Configuration;
+        if (!HasPreVoteQuorum(configuration.Voters.ToArray()) || (configuration.IsJoint && !HasPreVoteQuorum(configuration.VotersOutgoing.ToArray())))
+            throw new SimulationException($"Member {candidate} starts an election in term {term} although a quorum was in contact with its leader.");
+
+        bool HasPreVoteQuorum(NodeId[] voters) =>
+            2 * voters.Count(voter => voter == candidate || _grantablePreVotes.Contains((voter, candidate, term))) > voters.Length;
+    }
+
+    private static bool IsInContact(RaftCore core, LeaderContact? contact) =>
+        core.Role == Role.Leader
+            || (contact is { IsAcknowledged: true } && contact.TicksSinceHeartbeat < ElectionTicks && contact.Heartbeat.Term == core.Term);
+
+    private sealed class LeaderContact(Heartbeat heartbeat)
+    {
+        public Heartbeat Heartbeat => heartbeat;
+
+        public int TicksSinceHeartbeat { get; set; }
+
+        public bool IsAcknowledged { get; set; }
+    }
+}

@@ -1,0 +1,25 @@
+namespace RaftKv.Testing.World;
+
+/// <summary>The workloads and operator's actions whose combinations the simulator counts.</summary>
+internal enum ExercisedFeature
+{
+    Keys,
+    Watches,
+    Leases,
+    Client,
+    Jobs,
+    Queues,
+    Expiry,
+    Locks,
+    Ranges,
+    Updates,
+    Barriers,
+    Semaphores,
+    Objects,
+    Backup,
+    Restore,
+    Erasure,
+    Quota,
+    Members,
+    Builds,
+}

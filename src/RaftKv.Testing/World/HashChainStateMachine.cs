@@ -1,0 +1,36 @@
+using RaftKv.Node;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>A state machine that counts and hashes its commands, so that a lost, repeated or different command changes all later states.</summary>
+/// <param name="onState">Receives the count and the hash of every state that is applied or loaded.</param>
+internal sealed class HashChainStateMachine(Action<long, uint> onState) : InMemoryStateMachine
+{
+    // Makes a checkpoint span several sectors, and several pieces of a transfer.
+    private const int PaddingBytes = 5000;
+
+    private uint _hash;
+
+    public long Count { get; private set; }
+
+    protected override ReadOnlyMemory<byte> Apply(ReadOnlySpan<byte> command)
+    {
+        onState(++Count, _hash = Crc32C.Compute(_hash, command));
+        return default;
+    }
+
+    protected override void Save(Stream destination)
+    {
+        using BinaryWriter writer = new(destination);
+        writer.Write(Count);
+        writer.Write(new byte[PaddingBytes]);
+        writer.Write(_hash);
+    }
+
+    protected override void Load(Stream source)
+    {
+        using BinaryReader reader = new(source);
+        (Count, _, _hash) = (reader.ReadInt64(), reader.ReadBytes(PaddingBytes), reader.ReadUInt32());
+        onState(Count, _hash);
+    }
+}

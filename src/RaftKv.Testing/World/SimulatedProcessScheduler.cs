@@ -1,0 +1,117 @@
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// The threads and the clock of a simulated process. The clock runs at the rate of the member's ticks, even while the process is paused. Only the
+/// time of day can jump. Jobs and timers that fall due during a pause run right after it, and none runs after the process has ended.
+/// </summary>
+internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, SplittableRandom random)
+    : SimulatedScheduler(random)
+{
+    // Long enough for messages to queue up behind a tick, so that the loop handles batches too.
+    private const long LoopWakeDelayMicrosMax = 100;
+    private const long HangPollMicros = 10_000;
+
+    private static readonly DateTimeOffset _epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    private readonly Dictionary<ExecutorKind, SimulatedExecutor> _executors = [];
+    private long _clockLastReadAt = cluster.NowMicros;
+    private long _clockMicros;
+
+    private long FlushDelayMicros => node.Conditions.FlushDelayMicros;
+
+    public override long GetTimestamp()
+    {
+        long now = cluster.NowMicros;
+        long elapsed = (now - _clockLastReadAt) * cluster.Options.TickMicros / node.Conditions.TickMicros;
+        // Update the reading only if time has elapsed, so that a slow clock that is read every microsecond still advances.
+        if (elapsed > 0)
+            (_clockMicros, _clockLastReadAt) = (_clockMicros + elapsed, now);
+        return _clockMicros;
+    }
+
+    public override DateTimeOffset GetUtcNow() => _epoch.AddMicroseconds(cluster.NowMicros + node.Conditions.WallClockErrorMicros);
+
+    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) =>
+        _executors[kind] = new SimulatedExecutor(this, kind, onError);
+
+    /// <summary>Runs all of an executor's queued jobs immediately.</summary>
+    public void RunAll(ExecutorKind kind) => _executors[kind].RunAll();
+
+    protected override void ScheduleAfter(TimeSpan delay, Action work)
+    {
+        // A fast clock must not round a delay down to zero, or a timer would fire at the same instant forever.
+        long microsMin = delay > TimeSpan.Zero ? 1 : 0;
+        long micros = (long)delay.TotalMicroseconds * node.Conditions.TickMicros / cluster.Options.TickMicros;
+        cluster.Events.ScheduleAfter(Math.Max(microsMin, micros), () => process.RunOrDefer(work));
+    }
+
+    // A job cannot be suspended, so its duration passes first, and then it runs atomically.
+    private void Schedule(ExecutorKind kind, Action job)
+    {
+        long microsMax = kind switch
+        {
+            ExecutorKind.Loop => LoopWakeDelayMicrosMax,
+            ExecutorKind.Log or ExecutorKind.Checkpoint => node.Conditions.DiskMicrosMax,
+            _ => node.Conditions.DiskMicrosMax / 4,
+        };
+        Action run = kind == ExecutorKind.Log ? () => RunUnlessDiskHangs(job) : job;
+        cluster.Events.ScheduleAfter(1 + Random.Next(Math.Max(1, microsMax)), () => process.RunOrDefer(run));
+    }
+
+    private void RunUnlessDiskHangs(Action job)
+    {
+        if (node.Conditions.DiskHangs)
+            cluster.Events.ScheduleAfter(HangPollMicros, () => process.RunOrDefer(() => RunUnlessDiskHangs(job)));
+        else
+            job();
+    }
+
+    private sealed class SimulatedExecutor(SimulatedProcessScheduler scheduler, ExecutorKind kind, Action<Exception> onError)
+        : Executor(hasSyncContext: kind == ExecutorKind.Work)
+    {
+        private readonly Queue<Job> _jobs = new();
+
+        public override int QueueLength => _jobs.Count;
+
+        public override void AddThreadIfBlocked()
+        {
+            // No simulated job blocks.
+        }
+
+        public override ValueTask WaitForFlushAsync() => scheduler.FlushDelayMicros == 0
+            ? ValueTask.CompletedTask
+            : PauseAsync(TimeSpan.FromMicroseconds(scheduler.FlushDelayMicros), scheduler, CancellationToken.None);
+
+        public override Task StopAsync() => Task.CompletedTask;
+
+        public void RunAll()
+        {
+            while (_jobs.Count > 0)
+                RunNext();
+        }
+
+        protected override void Add(Job job)
+        {
+            _jobs.Enqueue(job);
+            scheduler.Schedule(kind, RunNext);
+        }
+
+        private void RunNext()
+        {
+            if (!_jobs.TryDequeue(out Job job))
+                return;
+            using DedicatedThread.Scope scope = new(SyncContext);
+            try
+            {
+                job.Run();
+            }
+            catch (Exception unexpected)
+            {
+                onError(unexpected);
+            }
+        }
+    }
+}

@@ -1,0 +1,100 @@
+using RaftKv.Node;
+using RaftKv.Node.Driver;
+using RaftKv.Raft;
+using RaftKv.Storage;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>Connects a running group to the simulation's checks, and applies the member's memory limit.</summary>
+internal sealed class SimulationNodeProbe(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : INodeTestHooks
+{
+    private readonly ReadyDurabilityChecker _durabilityChecker = new(node.Id);
+    private bool _isNewDriver;
+
+    /// <summary>The core of the current driver.</summary>
+    public RaftCore Core { get; private set; } = null!;
+
+    public IStateMachine Intercept(IStateMachine machine) => new CheckedStateMachine(machine, node, cluster.Checks, this);
+
+    public INodeObserver Intercept(INodeObserver observer, RaftCore core, NodeDriverOptions options)
+    {
+        // A new core has lost the volatile state of the previous one, as after a crash.
+        cluster.Checks.OnCrashed(node.Id);
+        (Core, _isNewDriver) = (core, true);
+        (node.Incarnation, node.IsAwaitingRebuild) = (options.Incarnation, options.IsDistrusted);
+        return new CheckingNodeObserver(cluster, node, this, observer);
+    }
+
+    public EntryLimits Intercept(in EntryLimits limits)
+    {
+        long window = Math.Min(limits.WindowBytes, cluster.Options.EntryWindowBytes);
+        return node.Conditions.EntryBytesMax is { } bytes
+            ? new EntryLimits(Math.Min(window, bytes), Math.Clamp(bytes, 1, limits.ApplyBytes), bytes)
+            : limits with { WindowBytes = window };
+    }
+
+    public void BeforePersist(Ready ready) => _durabilityChecker.Add(ready);
+
+    public void BeforePost(NodeInput input)
+    {
+        switch (input)
+        {
+            case PersistedInput persisted:
+                TraceEvent("wrote up to Ready", persisted.ReadyNumber);
+                Check(() => _durabilityChecker.Verify(persisted.ReadyNumber, process.Log));
+                break;
+            case AppliedInput applied:
+                TraceEvent("applied", applied.Through.Index.Value);
+                Check(() => cluster.OnApplied?.Invoke(node));
+                break;
+            case StateFetchedInput:
+                node.BeforeSnapshotInstall?.Invoke();
+                break;
+            case MachineInstalledInput:
+                TraceEvent("installed");
+                Check(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Replaced));
+                break;
+            default:
+                break;
+        }
+    }
+
+    public void BeforeHandle(NodeInput input)
+    {
+        if (process.HasEnded)
+            return;
+        if (!SimulatedScheduler.IsInSchedulerContext)
+        {
+            cluster.Violation ??= new SimulationException($"The Raft loop of member {node.Id} is running outside the simulated scheduler, "
+                + "so a caller's continuation could run inline in the loop.");
+        }
+        if (_isNewDriver && process.Driver.StopReason is null)
+            Check(() => cluster.Checks.CheckFormatSupported(node, Core.Status.Configuration));
+        _isNewDriver = false;
+        cluster.Checks.ElectionChecker.OnInput(node.Id, Core, input);
+    }
+
+    public void TraceEvent(string description, long number = 0)
+    {
+        if (!process.HasEnded)
+            cluster.TraceEvent(node.Id, description, number);
+    }
+
+    /// <summary>
+    /// Runs a check from inside the runtime. The runtime would turn an exception into a stopped member, so a violation is saved and thrown at the end
+    /// of the step. A storage failure during the check still stops the member.
+    /// </summary>
+    public void Check(Action check)
+    {
+        if (process.HasEnded)
+            return;
+        try
+        {
+            check();
+        }
+        catch (Exception violation) when (violation is not (StorageException or RaftKvException))
+        {
+            cluster.Violation ??= violation;
+        }
+    }
+}

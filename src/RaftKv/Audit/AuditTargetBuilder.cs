@@ -1,0 +1,106 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+
+namespace RaftKv.Audit;
+
+/// <summary>Describes what a request is about, as pairs such as <c>key="a" revision=7</c>.</summary>
+/// <remarks>
+/// It is built from the fields of any request, so a new action needs no code here. Numbers and Booleans are always included. Text is included only if
+/// its field is known to hold a name, so that a new field cannot leak a value or a password.
+/// </remarks>
+internal sealed class AuditTargetBuilder
+{
+    private const int TextBytesMax = 1024;
+    private const int LengthMax = 16 * 1024;
+
+    private static readonly HashSet<string> KeyFields = ["key", "end", "range_end", "key_prefix", "prefix"];
+
+    private static readonly HashSet<string> LoggableTextFields =
+        [.. KeyFields, "name", "user", "role", "queue", "id", "object", "position", "address", "peerURLs", "version", "state", "command"];
+
+    // The fields of the entry itself. A request's field of the same name gets a prefix, so that it is not mistaken for the caller's.
+    private static readonly HashSet<string> ReservedFieldNames = ["user", "account", "remote", "via", "member", "reason"];
+
+    private readonly StringBuilder _pairs = new();
+    private bool _isTruncated;
+
+    /// <summary>Escapes text from a user, so that it cannot end its quotes or its line, or control a terminal.</summary>
+    public static string Escape(string text) => Escape(Encoding.UTF8.GetBytes(text));
+
+    /// <summary>Adds a number, a Boolean or the name of a constant.</summary>
+    public void AddLiteral(string path, string literal)
+    {
+        _isTruncated |= _pairs.Length > LengthMax;
+        if (!_isTruncated)
+        {
+            _pairs.Append(_pairs.Length == 0 ? "" : " ").Append(ReservedFieldNames.Contains(path) ? "target." : "").Append(path).Append('=')
+                .Append(literal);
+        }
+    }
+
+    /// <summary>Adds text or bytes from a user, if the last part of the path is a field that holds a name.</summary>
+    public void AddText(string path, ReadOnlySpan<byte> text)
+    {
+        if (!text.IsEmpty && LoggableTextFields.Contains(FieldOf(path)))
+            AddLiteral(path, $"\"{Escape(text)}\"");
+    }
+
+    /// <summary>Adds the fields of a request in JSON, whose keys are in base64 or base64url. Fields with a default value are omitted.</summary>
+    public void AddJson(JsonElement json, string path = "")
+    {
+        switch (json.ValueKind)
+        {
+            case JsonValueKind.Object:
+                foreach (JsonProperty field in json.EnumerateObject().Where(static field => field.Name.All(char.IsAsciiLetterOrDigit)))
+                    AddJson(field.Value, path.Length == 0 ? field.Name : $"{path}.{field.Name}");
+                break;
+            case JsonValueKind.Array:
+                foreach (JsonElement item in json.EnumerateArray())
+                    AddJson(item, path);
+                break;
+            case JsonValueKind.String when LoggableTextFields.Contains(FieldOf(path)):
+                AddEncoded(path, json.GetString()!);
+                break;
+            case JsonValueKind.Number or JsonValueKind.True when path.Length > 0 && json.GetRawText() is not "0" and var literal:
+                AddLiteral(path, literal);
+                break;
+        }
+    }
+
+    /// <summary>As <see cref="AddText"/>, but decodes a key from base64 or base64url.</summary>
+    public void AddEncoded(string path, string text)
+    {
+        string base64Url = text.Replace('+', '-').Replace('/', '_');
+        AddText(path, KeyFields.Contains(FieldOf(path)) && Base64Url.IsValid(base64Url)
+            ? Base64Url.DecodeFromChars(base64Url)
+            : Encoding.UTF8.GetBytes(text));
+    }
+
+    public override string ToString() => _isTruncated ? $"{_pairs} truncated=true" : _pairs.ToString();
+
+    private static string FieldOf(string path) => path[(path.LastIndexOf('.') + 1)..];
+
+    private static string Escape(ReadOnlySpan<byte> text)
+    {
+        StringBuilder escaped = new();
+        for (int offset = 0, length; offset < text.Length; offset += length)
+        {
+            if (offset >= TextBytesMax)
+                return escaped.Append("\\...").ToString();
+            if (Rune.DecodeFromUtf8(text[offset..], out Rune rune, out length) == OperationStatus.Done && IsVisible(rune))
+            {
+                escaped.Append(rune.Value is '"' or '\\' ? "\\" : "").Append(rune.ToString());
+                continue;
+            }
+            foreach (byte part in text.Slice(offset, length))
+                escaped.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
+        }
+        return escaped.ToString();
+    }
+
+    private static bool IsVisible(Rune rune) => Rune.GetUnicodeCategory(rune)
+        is not (UnicodeCategory.Control or UnicodeCategory.Format or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator);
+}

@@ -1,0 +1,50 @@
+using System.Net.Sockets;
+using System.Security.Authentication;
+
+namespace RaftKv.Backups.Buckets;
+
+/// <summary>Translates the failure of a request into one sentence, and into an exception type that shows whether a retry can help.</summary>
+/// <remarks>The SDK's exception is never the inner exception, because it can quote the request and its signature.</remarks>
+internal static class BucketErrorMapper
+{
+    /// <param name="action">What failed, such as "Cannot list s3://bucket".</param>
+    /// <param name="status">The HTTP status of the response.</param>
+    /// <param name="code">The service's error code.</param>
+    public static Exception FromResponse(string action, int status, string? code) => (status, code) switch
+    {
+        (_, "NoSuchKey" or "BlobNotFound") => new FileNotFoundException($"{action}: the file does not exist."),
+        (_, "InvalidObjectState" or "BlobArchived" or "BlobBeingRehydrated") => new InvalidDataException(
+            $"it is in an archive tier ({code}). Exclude the backups from lifecycle rules that archive; to read this file, rehydrate it"),
+        (429 or 503, _) => new IOException($"{action}: the service is throttling requests or is unavailable ({status} {code})."),
+        (408 or (>= 500 and not 501), _) or (_, "RequestTimeout") => new IOException($"{action}: the service responded with {status} {code}."),
+        _ => new TargetRefusedException($"{action}: {Explain(status, code)}"),
+    };
+
+    /// <summary>Translates a failure without a response, such as a broken connection or missing credentials.</summary>
+    public static IOException FromClientFailure(string action, Exception failure)
+    {
+        string cause = UrlRedactor.Redact(((failure as AggregateException)?.InnerException ?? failure).Message.ReplaceLineEndings(" "));
+        string message = $"{action}: {cause.TrimEnd('.')}.";
+        List<Exception> chain = [];
+        for (Exception? exception = failure; exception is not null; exception = exception.InnerException)
+            chain.Add(exception);
+        bool isNetworkError = chain.Exists(static exception =>
+            exception is IOException or HttpRequestException or SocketException or TimeoutException or OperationCanceledException);
+        return isNetworkError && !chain.Exists(static exception => exception is AuthenticationException)
+            ? new IOException(message)
+            : new TargetRefusedException(message);
+    }
+
+    private static string Explain(int status, string? code) => (status, code) switch
+    {
+        (_, "NoSuchBucket") => "the bucket does not exist. Create it, or correct the URL.",
+        (_, "ContainerNotFound") => "the container does not exist. Create it, or correct the URL.",
+        (_, "PermanentRedirect" or "AuthorizationHeaderMalformed") => $"the request went to the wrong region ({code}). Set the bucket's region.",
+        (_, "SecondLevelDomainForbidden" or "PathStyleDomainForbidden" or "VirtualHostDomainRequired" or "InvalidPathAccess") =>
+            $"the service needs the bucket in the host name ({code}). Add addressing=virtual to the URL's query.",
+        (_, "BlobImmutableDueToPolicy" or "BlobImmutableDueToLegalHold" or "ObjectLockedByBucketPolicy") =>
+            $"a retention policy or a legal hold protects the file ({code}).",
+        (401 or 403, _) => $"access is denied ({code}). Check the credentials, and that they may list, read, write and delete there.",
+        _ => $"the service responded with {status} {code}.",
+    };
+}

@@ -1,0 +1,110 @@
+namespace RaftKv.Backups.Buckets;
+
+/// <summary>
+/// Reads an object in a bucket with range requests, and holds no connection between reads. The stream is seekable, so the truncation check fetches
+/// only a file's last bytes. Sequential reading requests more and more of the following ranges in parallel.
+/// </summary>
+internal sealed class RangeRequestStream : Stream
+{
+    // Large enough for most change files, and cheap when a file is opened only to check that it exists.
+    private const int FirstRangeBytes = 16 * 1024;
+    private const int RangeBytes = 1 << 20;
+    private const int RangesInFlightMax = 8;
+
+    private readonly Func<long, Memory<byte>, CancellationToken, Task<long>> _fetch;
+    private readonly CancellationTokenSource _disposeCancellation;
+    private readonly Queue<(long Start, byte[] Buffer, Task<long> Length)> _pendingRanges = new();
+    private byte[] _buffer;
+    private (long Start, long End) _bufferedRange;
+    private int _rangesInFlight;
+
+    private RangeRequestStream(
+        Func<long, Memory<byte>, CancellationToken, Task<long>> fetch, byte[] firstRange, long length, CancellationToken cancellationToken)
+    {
+        (_fetch, _buffer, _bufferedRange, Length) = (fetch, firstRange, (0, Math.Min(firstRange.Length, length)), length);
+        _disposeCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+    }
+
+    public override bool CanRead => true;
+
+    public override bool CanSeek => true;
+
+    public override bool CanWrite => false;
+
+    public override long Length { get; }
+
+    public override long Position { get; set; }
+
+    /// <param name="fetch">Fills a buffer from an offset, or up to the object's end, and returns the object's length.</param>
+    /// <param name="cancellationToken">Cancels this call and all later reads.</param>
+    public static async Task<Stream> OpenAsync(Func<long, Memory<byte>, CancellationToken, Task<long>> fetch, CancellationToken cancellationToken)
+    {
+        byte[] firstRange = new byte[FirstRangeBytes];
+        return new RangeRequestStream(fetch, firstRange, await fetch(0, firstRange, cancellationToken).ConfigureAwait(false), cancellationToken);
+    }
+
+    public override int Read(Span<byte> buffer)
+    {
+        if (Position >= Length)
+            return 0;
+        if (Position < _bufferedRange.Start || Position >= _bufferedRange.End)
+            Fetch();
+        int count = (int)Math.Min(buffer.Length, _bufferedRange.End - Position);
+        _buffer.AsSpan((int)(Position - _bufferedRange.Start), count).CopyTo(buffer);
+        Position += count;
+        return count;
+    }
+
+    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
+
+    public override long Seek(long offset, SeekOrigin origin) =>
+        Position = offset + origin switch { SeekOrigin.Begin => 0, SeekOrigin.Current => Position, _ => Length };
+
+    public override void Flush()
+    {
+    }
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing)
+        {
+            if (_pendingRanges.Count > 0)
+                _disposeCancellation.Cancel();
+            DiscardPrefetched();
+            _disposeCancellation.Dispose();
+        }
+        base.Dispose(disposing);
+    }
+
+    // Backups and restores read on threads of their own, which may block.
+    private void Fetch()
+    {
+        if (Position != _bufferedRange.End)
+            DiscardPrefetched();
+        _rangesInFlight = Math.Min(RangesInFlightMax, _rangesInFlight + 1);
+        (byte[] spare, _buffer, _bufferedRange) = (_buffer, [], (-1, -1));
+        for (long next = Position + ((long)_pendingRanges.Count * RangeBytes); _pendingRanges.Count < _rangesInFlight
+            && next < Length; next += RangeBytes)
+        {
+            int count = (int)Math.Min(RangeBytes, Length - next);
+            (byte[] buffer, spare) = (spare.Length >= count ? spare : new byte[count], []);
+            _pendingRanges.Enqueue((next, buffer, _fetch(next, buffer.AsMemory(0, count), _disposeCancellation.Token)));
+        }
+        (long start, byte[] filled, Task<long> length) = _pendingRanges.Dequeue();
+        if (length.GetAwaiter().GetResult() != Length)
+            throw new IOException("The file was replaced while it was being read.");
+        (_buffer, _bufferedRange) = (filled, (start, Math.Min(Length, start + RangeBytes)));
+    }
+
+    // No caller needs these ranges, so their failures are observed and ignored.
+    private void DiscardPrefetched()
+    {
+        while (_pendingRanges.TryDequeue(out (long, byte[], Task<long> Length) range))
+            _ = range.Length.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+        _rangesInFlight = 0;
+    }
+}

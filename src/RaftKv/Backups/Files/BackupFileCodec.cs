@@ -1,0 +1,27 @@
+using RaftKv.Encryption;
+
+namespace RaftKv.Backups;
+
+/// <summary>Converts between the content of a backup and the bytes in the target: checksummed frames, encrypted if there is a key.</summary>
+internal static class BackupFileCodec
+{
+    /// <inheritdoc cref="BackupFrameCodec.Write"/>
+    public static IEnumerable<ReadOnlyMemory<byte>> Write(string name, IEnumerable<ReadOnlyMemory<byte>> content, BackupKeyRing keys) =>
+        FileEncryptor.Encrypt(keys.Current, name, BackupFrameCodec.Write(name, content));
+
+    /// <summary>Returns a file's content in verified chunks. Each chunk is valid until the next is requested.</summary>
+    /// <param name="name">The file's name.</param>
+    /// <param name="file">The file's bytes.</param>
+    /// <param name="keys">The keys to choose from.</param>
+    /// <param name="onKeyId">Receives the ID of the file's key, or 0 for a plain file.</param>
+    /// <exception cref="InvalidDataException">The file is truncated or damaged. The message includes the offset.</exception>
+    /// <exception cref="RaftKvException">The file needs another key.</exception>
+    public static IEnumerable<ReadOnlyMemory<byte>> Read(string name, Stream file, BackupKeyRing keys, Action<long>? onKeyId = null)
+    {
+        using DecryptingStream frames = new(file, name, keys);
+        onKeyId?.Invoke(frames.KeyId);
+        foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.Read(name, frames))
+            yield return piece;
+        frames.RequireEnd();
+    }
+}

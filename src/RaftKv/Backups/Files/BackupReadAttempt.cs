@@ -1,0 +1,107 @@
+using RaftKv.Backups.Buckets;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// One attempt of a restore to list a target, or to open and read a file. A call that makes no progress for <see cref="BucketRequest.IdleTimeMax"/>
+/// is cancelled and abandoned. All calls share one token, because an open stream may keep it.
+/// </summary>
+internal sealed class BackupReadAttempt : IDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly bool _hasTimeout;
+    private readonly CancellationToken _cancellation;
+    private readonly CancellationTokenSource _deadline;
+    private readonly CancellationTokenSource _linkedSource;
+    private Task _call = Task.CompletedTask;
+    private Stream? _file;
+    private bool _isWaiting;
+
+    /// <param name="clock">Measures the timeout. If it is null, calls run on the caller's thread and never time out.</param>
+    /// <param name="cancellationToken">Cancels the restore.</param>
+    public BackupReadAttempt(TimeProvider? clock, CancellationToken cancellationToken)
+    {
+        (_hasTimeout, _cancellation) = (clock is not null, cancellationToken);
+        _deadline = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock ?? TimeProvider.System);
+        _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline.Token);
+    }
+
+    public IReadOnlyList<string> List(IBackupTarget target) => Call(() => target.ListAsync(_linkedSource.Token).GetAwaiter().GetResult());
+
+    /// <summary>Opens a file, which this attempt owns.</summary>
+    public Stream Open(IBackupTarget target, string name) => Call(() => _file = target.OpenAsync(name, _linkedSource.Token).GetAwaiter().GetResult());
+
+    /// <summary>Runs a call that may block. If this method throws, the call may still be running.</summary>
+    public T Call<T>(Func<T> call)
+    {
+        _cancellation.ThrowIfCancellationRequested();
+        if (!_hasTimeout)
+            return call();
+        T result = default!;
+        SetWaiting(true);
+        try
+        {
+            // The call gets its own thread, because a target may block and ignore the token.
+            _call = ThreadScheduler.Instance.RunAsync(() =>
+            {
+                BackupTransferContext.Current = new BackupTransferContext(ExtendDeadline, ExpectedBytes: 0);
+                result = call();
+                return Task.CompletedTask;
+            });
+            ThreadScheduler.Instance.BlockUntilCompleted(_call, _linkedSource.Token);
+            _call.GetAwaiter().GetResult();
+            return result;
+        }
+        catch (Exception) when (_linkedSource.IsCancellationRequested)
+        {
+            _cancellation.ThrowIfCancellationRequested();
+            throw new IOException($"The backup target made no progress for {BucketRequest.IdleTimeMax.TotalSeconds} s.");
+        }
+        finally
+        {
+            SetWaiting(false);
+        }
+    }
+
+    /// <summary>Closes the file. If an abandoned call is still using or opening the file, it is closed when that call ends.</summary>
+    public void Dispose()
+    {
+        if (_call.IsCompleted)
+            Close();
+        else
+            _ = _call.ContinueWith(_ => Close(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+    }
+
+    private void Close()
+    {
+        // The failure of an abandoned call was already reported as a timeout or a cancellation.
+        _ = _call.Exception;
+        _file?.Dispose();
+        _linkedSource.Dispose();
+        _deadline.Dispose();
+    }
+
+    // The timeout runs only during a call, because a prefetched file may be idle for a long time before the restore reads it.
+    private void SetWaiting(bool isWaiting)
+    {
+        lock (_lock)
+        {
+            _isWaiting = isWaiting;
+#pragma warning disable RS0030 // The source has a TimeProvider.
+            _deadline.CancelAfter(isWaiting ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
+#pragma warning restore RS0030
+        }
+    }
+
+    private void ExtendDeadline(TimeSpan transitTime)
+    {
+        lock (_lock)
+        {
+            if (_isWaiting)
+#pragma warning disable RS0030 // The source has a TimeProvider.
+                _deadline.CancelAfter(BucketRequest.IdleTimeMax + transitTime);
+#pragma warning restore RS0030
+        }
+    }
+}

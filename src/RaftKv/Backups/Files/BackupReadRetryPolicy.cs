@@ -1,0 +1,44 @@
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Backups;
+
+/// <summary>Repeats a restore's request to its target, with exponential backoff. The calling thread blocks meanwhile.</summary>
+internal sealed class BackupReadRetryPolicy(BlockingJobRunner threads, RestoreReporter? reporter, TimeProvider? timeoutClock)
+{
+    public static readonly TimeSpan RetryDurationMax = TimeSpan.FromMinutes(5);
+
+    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
+
+    public BackupReadAttempt BeginAttempt(CancellationToken cancellationToken) => new(timeoutClock, cancellationToken);
+
+    /// <summary>Throws the request's last exception if it is permanent, or if the request has failed for <see cref="RetryDurationMax"/>.</summary>
+    /// <param name="request">Makes one attempt.</param>
+    /// <param name="describe">Returns what has failed, such as "Cannot list the backups".</param>
+    /// <param name="cancellationToken">Cancels the retries.</param>
+    public T Run<T>(Func<T> request, Func<string> describe, CancellationToken cancellationToken)
+    {
+        long start = threads.Scheduler.GetTimestamp();
+        // The jitter keeps parallel downloads from retrying together against a service that throttles them.
+        Backoff backoff = new(PauseMin, PauseMax, () => (threads.Scheduler.NextRandom() & 0xFF) / 256.0);
+        while (true)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            try
+            {
+                return request();
+            }
+            catch (Exception e) when (
+                !IsPermanent(e) && !cancellationToken.IsCancellationRequested && threads.Scheduler.GetElapsedTime(start) < RetryDurationMax)
+            {
+                reporter?.ReportRetry(
+                    $"{describe()}: {e.Message.TrimEnd('.')}. The request is retried for up to {RetryDurationMax.TotalMinutes} minutes.");
+            }
+            threads.Sleep(backoff.Next(), cancellationToken);
+        }
+    }
+
+    // An application's target may throw the exceptions of any SDK, so unknown types count as transient.
+    private static bool IsPermanent(Exception failure) => failure is TargetRefusedException or FileNotFoundException or DirectoryNotFoundException
+        or PathTooLongException or InvalidDataException or UnauthorizedAccessException or ArgumentException or NotSupportedException;
+}

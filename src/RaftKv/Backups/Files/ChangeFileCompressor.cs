@@ -1,0 +1,64 @@
+using System.Buffers;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Compresses the content of change files, and reads it in both its compressed and its plain form.</summary>
+internal static class ChangeFileCompressor
+{
+    // Plain content begins with the length of an entry, and no entry is as long as this number.
+    private static readonly byte[] Magic = "RKBZ"u8.ToArray();
+
+    /// <summary>Returns the compressed content in pieces. Each piece is valid until the next is requested.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> Compress(IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        yield return Magic;
+        (CompressedBlockWriter blocks, ArrayBufferWriter<byte> buffer, long offset) = (new(), new(), 0);
+        foreach (ReadOnlyMemory<byte> piece in content)
+        {
+            buffer.Write(piece.Span);
+            if (buffer.WrittenCount < CompressedBlockWriter.TargetUncompressedBytes)
+                continue;
+            ReadOnlyMemory<byte> block = blocks.Write(buffer.WrittenSpan, offset);
+            offset += block.Length;
+            buffer.ResetWrittenCount();
+            yield return block;
+        }
+        if (buffer.WrittenCount > 0)
+            yield return blocks.Write(buffer.WrittenSpan, offset);
+    }
+
+    /// <summary>Returns the plain content in pieces. Each piece is valid until the next is requested.</summary>
+    /// <param name="content">The file's frames. In a compressed file, the first frame is the magic number alone.</param>
+    /// <exception cref="InvalidDataException">A block is truncated or damaged.</exception>
+    public static IEnumerable<ReadOnlyMemory<byte>> Decompress(IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        CompressedBlockReader? blocks = null;
+        foreach ((int number, ReadOnlyMemory<byte> piece) in content.Index())
+        {
+            if (number == 0 && piece.Span.SequenceEqual(Magic))
+            {
+                blocks = new CompressedBlockReader(0);
+            }
+            else if (blocks is null)
+            {
+                yield return piece;
+            }
+            else
+            {
+                for (ReadOnlyMemory<byte> rest = piece; TryRead(blocks, ref rest, out ReadOnlyMemory<byte> plain);)
+                    yield return plain;
+            }
+        }
+        if (blocks is { HasPartialBlock: true })
+            throw new InvalidDataException("its last block is incomplete");
+    }
+
+    private static bool TryRead(CompressedBlockReader blocks, ref ReadOnlyMemory<byte> rest, out ReadOnlyMemory<byte> plain)
+    {
+        ReadOnlySpan<byte> bytes = rest.Span;
+        bool isRead = blocks.TryRead(ref bytes, out plain);
+        rest = rest[^bytes.Length..];
+        return isRead;
+    }
+}

@@ -1,0 +1,119 @@
+using System.Buffers.Binary;
+using System.Numerics;
+using System.Security.Cryptography;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Reads and writes the lease and record tables for backups. The tables have no history, so a backup contains each one in full.</summary>
+internal static class LeaseAndRecordTables
+{
+    /// <summary>The page is small, because each record can be as large as a request.</summary>
+    public const int RecordsPerPage = 8;
+
+    private const int LeasesPerPage = 4096;
+    private const int DeletionsPerPage = 64;
+    private const long RoundingStepMillisMin = 1000;
+    private const long RoundingStepMillisMax = 3_600_000;
+
+    /// <summary>Lists a page of blobs from one read view.</summary>
+    public delegate IReadOnlyList<NamedBlob> BlobLister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
+
+    public static BlobLister ListerFor(MvccReadTransaction view) => (prefix, after, count) => view.ListBlobs(prefix.Span, after.Span, count);
+
+    public static BlobLister ListerFor(MvccWriteTransaction batch) => (prefix, after, count) => batch.ListBlobs(prefix.Span, after.Span, count);
+
+    /// <summary>Encodes all leases.</summary>
+    /// <param name="listBlobs">Lists the blobs.</param>
+    /// <param name="clock">The cluster's clock. Null omits the remaining times, which builds before machine format 6 cannot read.</param>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeLeases(BlobLister listBlobs, ClusterTime? clock) =>
+        EncodeTable(BackupEntryKind.LeaseTableStart, ListPages(listBlobs, BlobNames.LeasePrefix, LeasesPerPage), (entries, blob) =>
+        {
+            (long id, LeaseRecord lease) = (BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value));
+            entries.WriteLease(id, lease.TimeToLive, clock is { } now ? RoundedRemainingMillis(lease, now.MillisForLease(id)) : null);
+        });
+
+    /// <summary>Encodes the leases that ended after a log entry. The lease table must follow, because it replaces them in a whole file.</summary>
+    public static ReadOnlyMemory<byte> EncodeLeasesEndedAfter(BlobLister listBlobs, long index)
+    {
+        BackupEntryWriter entries = new();
+        foreach (NamedBlob blob in ListPages(listBlobs, BlobNames.EndedLeaseSlotPrefix, LeasesPerPage).SelectMany(static page => page))
+        {
+            if (EndedLeaseRingBuffer.Decode(blob.Value) is var lease && lease.Index > index)
+                entries.WriteLease(lease.Id, lease.TimeToLive);
+        }
+        return entries.Written;
+    }
+
+    /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeRecords(BlobLister listBlobs) =>
+        EncodeTable(BackupEntryKind.RecordTableStart, ListPages(listBlobs, BlobNames.Record([]), RecordsPerPage), static (entries, record) =>
+        {
+            if (!record.Name.Span.SequenceEqual(BackupState.BlobName.Span))
+                entries.WriteRecord(BlobNames.ParseRecordName(record.Name.Span).ToArray(), StoredRecordTable.Decode("", record.Value).Value);
+        });
+
+    public static void PutLease(MvccWriteTransaction batch, long id, long timeToLive, long? remaining = null) =>
+        batch.PutBlob(BlobNames.Lease(id), new LeaseRecord(timeToLive, BackupLoader.RestoredRecordVersion, remaining ?? timeToLive).Encode().Span);
+
+    /// <summary>Gives every lease its full time to live.</summary>
+    public static void RenewLeases(MvccWriteTransaction batch)
+    {
+        foreach (NamedBlob blob in ListPages(ListerFor(batch), BlobNames.LeasePrefix, LeasesPerPage).SelectMany(static page => page))
+            PutLease(batch, BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value).TimeToLive);
+    }
+
+    public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
+        batch.PutBlob(BlobNames.Record(name), StoredRecordTable.Encode(value, BackupLoader.RestoredRecordVersion));
+
+    /// <summary>Deletes all blobs whose names begin with the prefix.</summary>
+    public static void Clear(MvccWriteTransaction batch, ReadOnlyMemory<byte> prefix)
+    {
+        while (batch.ListBlobs(prefix.Span, default, DeletionsPerPage) is [_, ..] page)
+        {
+            foreach (NamedBlob blob in page)
+                batch.DeleteBlob(blob.Name.Span);
+        }
+    }
+
+    public static long Digest(IEnumerable<ReadOnlyMemory<byte>> table)
+    {
+        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach (ReadOnlyMemory<byte> piece in table)
+            hash.AppendData(piece.Span);
+        return BinaryPrimitives.ReadInt64LittleEndian(hash.GetHashAndReset());
+    }
+
+    public static IEnumerable<IReadOnlyList<NamedBlob>> ListPages(BlobLister listBlobs, ReadOnlyMemory<byte> prefix, int count)
+    {
+        for (ReadOnlyMemory<byte> after = default; listBlobs(prefix, after, count) is [_, ..] page; after = page[^1].Name)
+            yield return page;
+    }
+
+    // Rounds the clock to steps of at most 1% of the time to live, because every change makes the next backup save the lease table again. The steps
+    // are powers of two, so that many leases change at the same moment.
+    private static long RoundedRemainingMillis(in LeaseRecord lease, long clock)
+    {
+        long step = 1L << BitOperations.Log2((ulong)Math.Clamp(lease.TimeToLive / 100, RoundingStepMillisMin, RoundingStepMillisMax));
+        return Math.Max(1, lease.RemainingAt(clock / step * step));
+    }
+
+    private static IEnumerable<ReadOnlyMemory<byte>> EncodeTable(
+        BackupEntryKind kind, IEnumerable<IReadOnlyList<NamedBlob>> pages, Action<BackupEntryWriter, NamedBlob> write)
+    {
+        BackupEntryWriter entries = new();
+        entries.WriteMarker(kind);
+        foreach (IReadOnlyList<NamedBlob> page in pages)
+        {
+            foreach (NamedBlob blob in page)
+                write(entries, blob);
+            if (entries.Written.Length < BackupFrameCodec.PayloadBytesMax)
+                continue;
+            yield return entries.Written;
+            entries.Clear();
+        }
+        yield return entries.Written;
+    }
+}

@@ -1,0 +1,96 @@
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Applies change files to a store that was copied from a full backup, up to a given revision.</summary>
+/// <param name="store">The store being restored.</param>
+/// <param name="revision">The last revision to apply.</param>
+/// <param name="keepsHistory">If false, the history is compacted during the replay, so that the store holds only current values.</param>
+internal sealed class ChangeFileReplayer(MvccStore store, long revision, bool keepsHistory) : IDisposable
+{
+    private const int BatchBytesMax = 8 << 20;
+
+    // The first change file may repeat revisions that the full backup already contains.
+    private readonly long _fullBackupRevision = store.Revision;
+    private MvccWriteTransaction _batch = store.BeginWrite();
+    private long _batchBytes;
+    private int _batchVersions;
+
+    /// <summary>Describes facts that the files lack for the restored revision, or is null.</summary>
+    public string? Warning { get; private set; }
+
+    /// <exception cref="InvalidDataException">The file is truncated or damaged.</exception>
+    public void Apply(BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        PartialChangeFileReplayer? partial = file.Revision <= revision
+            ? null
+            : new PartialChangeFileReplayer(file, revision, Math.Max(file.FromRevision, _fullBackupRevision));
+        bool hasEnded = false;
+        foreach (BackupEntry entry in ChangeFileParser.Read(content))
+        {
+            hasEnded = entry.Kind == BackupEntryKind.End && entry.Revision == file.Revision;
+            if (entry.Kind == BackupEntryKind.Version && entry.Revision > _fullBackupRevision && entry.Revision <= revision)
+                Load(entry);
+            if (partial is null)
+                ApplyTableEntry(entry);
+            else
+                partial.ProcessEntry(_batch, entry);
+            if ((_batchBytes += entry.Key.Length + entry.Value.Length + 64) > BatchBytesMax)
+                Commit();
+        }
+        if (!hasEnded)
+            throw new InvalidDataException("it lacks its last entry");
+        if (partial is not null)
+            Warning = partial.Complete(_batch) ?? Warning;
+    }
+
+    /// <summary>Makes the state durable.</summary>
+    /// <param name="previousState">The old cluster's backup history and key ID.</param>
+    public void Complete(BackupState previousState)
+    {
+        if (revision > _batch.Revision)
+            _batch.SkipRevisions(revision - _batch.Revision);
+        RestoredStateCleaner.SetHistory(_batch, previousState);
+        Commit();
+        _batch.Dispose();
+        store.Checkpoint();
+    }
+
+    public void Dispose() => _batch.Dispose();
+
+    private void Load(in BackupEntry version)
+    {
+        if (version.Revision < _batch.Revision)
+            throw new InvalidDataException($"its revisions are out of order: revision {version.Revision} follows revision {_batch.Revision}");
+        _batch.Load(version.ToVersion());
+        _batchVersions++;
+    }
+
+    // Journal entries are loaded as ordinary records here. The record table that follows them clears them.
+    private void ApplyTableEntry(in BackupEntry entry)
+    {
+        if (entry.Kind == BackupEntryKind.LeaseTableStart)
+            LeaseAndRecordTables.Clear(_batch, BlobNames.LeasePrefix);
+        else if (entry.Kind == BackupEntryKind.RecordTableStart)
+            LeaseAndRecordTables.Clear(_batch, BlobNames.Record([]));
+        else if (entry.Kind == BackupEntryKind.Lease)
+            LeaseAndRecordTables.PutLease(_batch, entry.Lease, entry.TimeToLive, entry.RemainingMillis);
+        else if (entry.Kind == BackupEntryKind.Record)
+            LeaseAndRecordTables.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
+    }
+
+    private void Commit()
+    {
+        // Do not compact the newest revision, because the next batch may add more changes to it.
+        if (!keepsHistory)
+            _batch.Compact(_batch.Revision - 1);
+        _batch.Commit(store.Applied);
+        if (_batchVersions > 0)
+            store.Tidy(_batchVersions);
+        if (store.CheckpointDue)
+            store.Checkpoint();
+        (_batch, _batchBytes, _batchVersions) = (store.BeginWrite(), 0, 0);
+    }
+}

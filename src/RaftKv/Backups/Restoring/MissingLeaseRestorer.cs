@@ -1,0 +1,62 @@
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Transactions;
+
+namespace RaftKv.Backups;
+
+/// <summary>Restores the leases that keys in the middle of a change file are attached to, and that no earlier file contains.</summary>
+internal sealed class MissingLeaseRestorer
+{
+    // The default time to live of a lock.
+    private const long LockLeaseMillis = 10_000;
+    private const int ListedIdsMax = 100;
+
+    private readonly SortedSet<long> _missing = [];
+    private readonly HashSet<long> _contenderLeases = [];
+
+    /// <summary>Notes the lease of a key version that was just loaded.</summary>
+    public void RecordVersion(MvccWriteTransaction batch, in BackupEntry version)
+    {
+        if (batch.GetBlob(BlobNames.Lease(version.Lease)) is not null)
+            return;
+        _missing.Add(version.Lease);
+        if (LockKeyMatcher.Matches(version.Key.Span, version.Lease))
+            _contenderLeases.Add(version.Lease);
+    }
+
+    /// <summary>Uses a time to live from a file without a journal. If an ID was granted several times, the longest time applies.</summary>
+    public void RecordLease(MvccWriteTransaction batch, long id, long timeToLive)
+    {
+        if (batch.GetBlob(BlobNames.Lease(id)) is { } blob ? LeaseRecord.Decode(blob).TimeToLive < timeToLive : _missing.Contains(id))
+            LeaseAndRecordTables.PutLease(batch, id, timeToLive);
+    }
+
+    /// <summary>Keeps the keys of the leases whose time to live is still unknown. Returns a warning if there are any.</summary>
+    public string? Complete(MvccWriteTransaction batch)
+    {
+        List<long> nonExpiring = [];
+        foreach (long id in _missing.Where(id => batch.GetBlob(BlobNames.Lease(id)) is null))
+        {
+            if (batch.KeysOfLease(id, default, bytesMax: 1).Count == 0)
+                continue;
+            // A hold must expire, because its holder belongs to the old cluster and will never release it.
+            bool isLockLease = IsLockOrClaimLease(batch, id);
+            LeaseAndRecordTables.PutLease(batch, id, isLockLease ? LockLeaseMillis : (long)StoreRequestValidator.TimeToLiveMax.TotalMilliseconds);
+            if (!isLockLease)
+                nonExpiring.Add(id);
+        }
+        return nonExpiring.Count == 0
+            ? null
+            : $"The backup lacks the time to live of {nonExpiring.Count} of the leases, so their keys were restored and will not expire. "
+                + "Put those keys again with a time to live, or revoke the leases. They have the maximum time to live, and these hexadecimal IDs: "
+                + $"{string.Join(", ", nonExpiring.Take(ListedIdsMax).Select(static id => $"{id:x}"))}"
+                + $"{(nonExpiring.Count > ListedIdsMax ? " and others" : "")}.";
+    }
+
+    // In earlier releases, the claim of a queue item is an empty key, which inherits the lease of its consumer's key in the wait queue.
+    private bool IsLockOrClaimLease(MvccWriteTransaction batch, long id) => batch.KeysOfLease(id, default, int.MaxValue).All(
+        key => LockKeyMatcher.Matches(key.Span, id)
+        || (batch.Get(key.Span) is { Value: var value }
+            && (QueueConsumerKeyMatcher.Matches(key.Span, value.Span) || (value.IsEmpty && _contenderLeases.Contains(id)))));
+}

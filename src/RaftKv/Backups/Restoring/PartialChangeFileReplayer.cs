@@ -1,0 +1,122 @@
+using System.Text;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Objects;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Reconstructs the state at a revision in the middle of a change file. This needs extra work for two reasons. The file's lease and record tables
+/// show only its final state. A transient value that was already overwritten is saved as empty.
+/// </summary>
+/// <param name="file">The change file.</param>
+/// <param name="revision">The revision to restore.</param>
+/// <param name="exactRevision">The revision up to which earlier files provided the exact state.</param>
+internal sealed class PartialChangeFileReplayer(BackupFileName file, long revision, long exactRevision)
+{
+    private readonly MissingLeaseRestorer _leases = new();
+    private readonly List<TransientValues> _transientRules = [];
+
+    // Keys whose value may be lost: it is empty at the target revision and was overwritten later. Maps the key, in hex, to its mod revision.
+    private readonly SortedDictionary<string, long> _possiblyLostValues = new(StringComparer.Ordinal);
+    private bool _hasJournal;
+    private bool _isInRecordTable;
+    private int _matchingRecordCount;
+    private bool _recordsDiffer;
+
+    /// <summary>Processes one entry of the file. The caller has already loaded it if it is a version up to the target revision.</summary>
+    public void ProcessEntry(MvccWriteTransaction batch, in BackupEntry entry)
+    {
+        switch (entry.Kind)
+        {
+            case BackupEntryKind.Version when entry.Revision > revision:
+                if (batch.Get(entry.Key.Span) is { Value.IsEmpty: true } found && found.ModRevision > exactRevision)
+                    _possiblyLostValues[Convert.ToHexString(entry.Key.Span)] = found.ModRevision;
+                break;
+            case BackupEntryKind.Version when entry.Lease != 0 && entry.Revision > exactRevision:
+                _leases.RecordVersion(batch, entry);
+                break;
+            case BackupEntryKind.LeaseTableStart when !_hasJournal && revision > exactRevision:
+                // Without a journal, it is unknown which leases were renewed before the target revision, so renew them all.
+                LeaseAndRecordTables.RenewLeases(batch);
+                break;
+            case BackupEntryKind.Lease when !_hasJournal && revision > exactRevision:
+                _leases.RecordLease(batch, entry.Lease, entry.TimeToLive);
+                break;
+            case BackupEntryKind.RecordTableStart:
+                _isInRecordTable = true;
+                break;
+            case BackupEntryKind.Record when _isInRecordTable:
+                CompareRecord(batch, entry);
+                break;
+            case BackupEntryKind.Record:
+                _hasJournal = true;
+                if (JournalEntryCodec.Read(entry) is { } change && change.Revision <= revision)
+                    Apply(batch, change);
+                break;
+            default:
+                break;
+        }
+    }
+
+    /// <returns>A warning about facts that the file lacks, or null.</returns>
+    /// <exception cref="RaftKvException">The file does not hold the exact state.</exception>
+    public string? Complete(MvccWriteTransaction batch)
+    {
+        if (_isInRecordTable && !_hasJournal && revision > exactRevision && (_recordsDiffer || _matchingRecordCount != CountRecords(batch)))
+            throw InexactStateError("users or other records changed, and the file does not say at which revision");
+        _transientRules.AddRange(TransientValueRuleRecords.Read(batch));
+        batch.BeginCommand();
+        foreach (byte[] key in _possiblyLostValues.Keys.Select(Convert.FromHexString).Where(
+            key => DroppedValueDetector.MayBeDropped(_transientRules, key)))
+        {
+            if (key.AsSpan().StartsWith(KeyRange.Bytes(ObjectKeyLayout.RootPrefix)))
+            {
+                throw InexactStateError(
+                    $"'{Encoding.UTF8.GetString(key)}' was written by a member without the setting Backup, and its value is lost");
+            }
+            // The value is lost, so delete the key. For a cache, a missing entry is correct, but an empty value would be wrong.
+            batch.DeleteRange(key);
+        }
+        return _leases.Complete(batch);
+    }
+
+    // RaftKv's own records are ignored, because they are derived from the keys or rewritten on demand.
+    private static bool IsApplicationRecord(ReadOnlySpan<byte> record) => !record.StartsWith("raftkv/"u8) && !record.SequenceEqual("etcd/members"u8);
+
+    private static int CountRecords(MvccWriteTransaction batch) =>
+        LeaseAndRecordTables.ListPages(LeaseAndRecordTables.ListerFor(batch), BlobNames.Record([]), LeaseAndRecordTables.RecordsPerPage)
+            .Sum(static page => page.Count(static blob => IsApplicationRecord(BlobNames.ParseRecordName(blob.Name.Span))));
+
+    private void CompareRecord(MvccWriteTransaction batch, in BackupEntry record)
+    {
+        // Collect all transient-value rules, because even a rule that was added after the target revision has dropped earlier values.
+        if (TransientValueRuleRecords.Parse(record.Key.Span, record.Value) is { } rule)
+            _transientRules.Add(rule);
+        if (!IsApplicationRecord(record.Key.Span))
+            return;
+        if (batch.GetBlob(BlobNames.Record(record.Key.Span)) is { } blob
+            && StoredRecordTable.Decode("", blob).Value.Span.SequenceEqual(record.Value.Span))
+            _matchingRecordCount++;
+        else
+            _recordsDiffer = true;
+    }
+
+    private void Apply(MvccWriteTransaction batch, MetadataChange change)
+    {
+        if (change.Kind == MetadataChangeKind.RecordPut)
+            LeaseAndRecordTables.PutRecord(batch, change.Name, change.Value);
+        else if (change.Kind == MetadataChangeKind.RecordDeleted)
+            batch.DeleteBlob(BlobNames.Record(change.Name));
+        else if (change.Kind == MetadataChangeKind.LeaseGranted)
+            LeaseAndRecordTables.PutLease(batch, change.Lease, change.TimeToLive);
+        else if (change.Kind == MetadataChangeKind.LeaseEnded)
+            batch.DeleteBlob(BlobNames.Lease(change.Lease));
+        else if (Convert.ToHexString(change.Name) is var key && _possiblyLostValues.GetValueOrDefault(key) == change.Revision)
+            _possiblyLostValues.Remove(key);
+    }
+
+    private RaftKvException InexactStateError(string reason) => BackupCatalog.RestoreError(
+        $"Revision {revision} cannot be restored exactly from {file}: {reason}. Restore revision {exactRevision} or {file.Revision} instead.");
+}

@@ -1,0 +1,92 @@
+using RaftKv.Housekeeping;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Creates the data directory for a member of a new cluster from a restored store.</summary>
+internal static class RestoredDirectoryBuilder
+{
+    /// <summary>Creates the directory. If the restore fails, a directory that was absent or empty is returned to that state.</summary>
+    /// <param name="options">The options that the member will be opened with.</param>
+    /// <param name="restore">Writes the store into the given directory, and returns the open store.</param>
+    /// <returns>The member's initial revision.</returns>
+    public static long Create(KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restore)
+    {
+        DirectoryInfo? root = options.Storage is null && !string.IsNullOrWhiteSpace(options.DataDirectory) ? new(options.DataDirectory) : null;
+        List<DirectoryInfo> newFolders = [];
+        for (DirectoryInfo? folder = root; folder is { Exists: false }; folder = folder.Parent)
+            newFolders.Add(folder);
+        (long revision, bool hasFailed) = (0, false);
+        try
+        {
+            ClusterRecovery.Found(options.ToNodeOptions(), directory =>
+            {
+                // ClusterRecovery.Found has checked that the directory holds no data, so it is safe to clean it up after a failure from here on.
+                hasFailed = true;
+                using MvccStore store = restore(directory);
+                (revision, hasFailed) = (store.Revision, false);
+                return new LogPosition(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
+            });
+            return revision;
+        }
+        catch (Exception failure) when (hasFailed && root is not null)
+        {
+            Remove(root, newFolders, failure);
+            throw;
+        }
+    }
+
+    /// <summary>Finishes the state, bumps the revision, marks a single member's store as restored, and makes the store durable.</summary>
+    /// <param name="store">The restored store.</param>
+    /// <param name="options">The options that the member will be opened with.</param>
+    /// <param name="skippedRevisions">The amount to add to the revision. 0 keeps the revision and the history.</param>
+    public static MvccStore Complete(MvccStore store, KeyValueStoreOptions options, long skippedRevisions)
+    {
+        try
+        {
+            using (MvccWriteTransaction batch = store.BeginWrite())
+            {
+                RestoredStateCleaner.RemoveOldClusterState(batch);
+                if (skippedRevisions > 0)
+                {
+                    batch.SkipRevisions(skippedRevisions);
+                    batch.Compact(batch.Revision);
+                }
+                if (options.Members.Count <= 1 && (skippedRevisions > 0 || options.Peers is not null || options.PeerSource is not null))
+                    LeaseAndRecordTables.PutRecord(batch, KeyRange.Bytes(HistoryLimitPolicy.RestoredRecordName), []);
+                batch.Commit(store.Applied);
+            }
+            store.Checkpoint();
+            return store;
+        }
+        catch
+        {
+            store.Dispose();
+            throw;
+        }
+    }
+
+    // Deletes only what a restore creates. The bootstrap marker is deleted after the data, because it stops a member from starting in a partial
+    // directory.
+    private static void Remove(DirectoryInfo root, List<DirectoryInfo> newFolders, Exception failure)
+    {
+        try
+        {
+            string[] folders = [DataDirectoryNames.Store, DataDirectoryNames.Log];
+            foreach (string folder in folders.Select(name => Path.Combine(root.FullName, name)).Where(Directory.Exists))
+                RetryingFileOperations.DeleteDirectory(folder);
+            RetryingFileOperations.Delete(Path.Combine(root.FullName, DataDirectoryNames.IncompleteRestoreMarker));
+            RetryingFileOperations.Delete(Path.Combine(root.FullName, DataDirectoryNames.Lock));
+            foreach (DirectoryInfo folder in newFolders.TakeWhile(static folder => !Directory.EnumerateFileSystemEntries(folder.FullName).Any()))
+                folder.Delete();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw BackupCatalog.RestoreError($"{failure.Message} Delete the incomplete directory {root.FullName}: {e.Message}", failure);
+        }
+    }
+}

@@ -1,0 +1,83 @@
+using System.Text;
+using RaftKv.Calls;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+using RaftKv.Records;
+
+namespace RaftKv.Backups;
+
+/// <summary>Reads and writes the <see cref="BackupState"/> for one term, and decides which history the cluster's files belong to.</summary>
+internal sealed class BackupStateRepository(
+    IRaftNode node, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner threads)
+{
+    // Stores the cluster's name. Unlike BackupState, this record is included in backups, so a restored cluster can tell whether it was renamed.
+    private const string ClusterRecordName = "raftkv/backup-cluster";
+
+    private static readonly byte[] ClusterBlobName = BlobNames.Record(KeyRange.Bytes(ClusterRecordName));
+
+    private readonly byte[] _clusterIdBytes = KeyRange.Bytes(settings.ClusterId);
+
+    public Term Term { get; } = node.Status.Raft.Term;
+
+    /// <summary>
+    /// Reads the state. Starts a new history if the cluster's identity or name has changed, as after a restore or a forced recovery.
+    /// </summary>
+    public async Task<BackupState> ReadOrStartHistoryAsync()
+    {
+        (BackupState state, byte[]? cluster, long compacted) =
+            reader.Read(static view => (BackupState.Read(view), view.GetBlob(ClusterBlobName), view.CompactedRevision));
+        bool hasSameName = cluster is not null && StoredRecordTable.Decode(ClusterRecordName, cluster).Value.Span.SequenceEqual(_clusterIdBytes);
+        uint clusterHash = Crc32C.Compute(Encoding.UTF8.GetBytes($"{settings.ClusterId} {node.Status.Raft.Configuration.Identity:x}"));
+        if (state.HistoryId == 0 || (uint)state.HistoryId != clusterHash)
+        {
+            ulong lineageId = (state.HistoryId != 0 ? state.HistoryId : (ulong)node.DrawNumber()) >> 32;
+            // A cluster that is restored under another name may be a restore drill, so it must not replace the original cluster's history.
+            ulong origin = hasSameName ? state.HistoryId : 0;
+            state = new BackupState
+            {
+                Version = state.Version, HistoryId = (lineageId << 32) | clusterHash, OriginHistoryId = origin, SharedRevision = compacted,
+                KeyId = state.KeyId,
+            };
+        }
+        else if (hasSameName)
+        {
+            return state;
+        }
+        return await WriteAsync(state, new RecordChange { Name = ClusterRecordName, Value = _clusterIdBytes }).InPlace();
+    }
+
+    /// <summary>
+    /// Starts a new history, because the current one has files from another copy of this cluster. Keeps the lower 32 bits of the ID, which earlier
+    /// builds check.
+    /// </summary>
+    public Task<BackupState> ForkHistoryAsync(BackupState state, long sharedRevision) => WriteAsync(new BackupState
+    {
+        Version = state.Version,
+        HistoryId = ((ulong)node.DrawNumber() << 32) | (uint)state.HistoryId,
+        OriginHistoryId = state.HistoryId,
+        SharedRevision = sharedRevision,
+        KeyId = state.KeyId,
+    });
+
+    /// <exception cref="RaftKvException">Another leader has taken over, or the cluster cannot commit.</exception>
+    public async Task<BackupState> WriteAsync(BackupState state, params RecordChange[] extraChanges)
+    {
+        RequireLeadership();
+        RecordChange change = new() { Name = BackupState.RecordName, Value = state.Encode(), Version = state.Version };
+        return await threads.Wait(records.ChangeAsync([change, .. extraChanges])) is { } version
+            ? state with { Version = version }
+            : throw NotLeaderError();
+    }
+
+    /// <exception cref="RaftKvException">This member is no longer the leader of the term.</exception>
+    public void RequireLeadership()
+    {
+        if (node.Status.Raft is not { Role: Role.Leader } raft || raft.Term != Term)
+            throw NotLeaderError();
+    }
+
+    private static RaftKvException NotLeaderError() =>
+        new("Another leader has taken over saving the backups.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+}

@@ -1,0 +1,75 @@
+using RaftKv.Calls;
+
+namespace RaftKv.Backups;
+
+/// <summary>Compares one listing of the backup target with the cluster's recorded <see cref="BackupState"/>.</summary>
+internal sealed class BackupTargetAudit(BackupJob job, StoreReader reader, IReadOnlyList<string> names, BackupState state)
+{
+    // A diverged copy of the cluster nearly always differs in the first overlapping file.
+    private const int ComparedFilesMax = 3;
+
+    private readonly BackupListing _listing = new(names);
+
+    public BackupHistory History => field ??= _listing.GetHistory(state.HistoryId);
+
+    /// <summary>The last revision that the cluster knows to be in the target.</summary>
+    public long LastSavedRevision => state.LastChangeFile?.Revision ?? state.LastGoodRevision;
+
+    /// <summary>Whether the target has every file from the recorded full backup to the recorded last file.</summary>
+    public bool IsChainComplete =>
+        state is { LastChangeFile: { } last, LastFullBackup: { } full } && History.Contains(last) && History.FullBackupsBefore(last).Contains(full);
+
+    /// <summary>Whether a restore would choose a file other than the recorded last one. If so, a new file is needed even without changes.</summary>
+    public bool IsSuperseded => History.ChangeFiles.Count > 0 && (History.Head != state.LastChangeFile || _listing.IsReplaced(History));
+
+    /// <summary>The replacement markers that must still be written if this history replaces another.</summary>
+    public IEnumerable<HistoryReplacementMarker> MissingMarkers =>
+        state.OriginHistoryId == 0 ? [] : _listing.MissingMarkers(state.HistoryId, state.OriginHistoryId, state.SharedRevision);
+
+    /// <summary>
+    /// Whether the history has files that this cluster cannot have written. That happens if its data directories were cloned or replaced with a copy.
+    /// A leader that failed before recording its file also leaves an unknown file, but that file matches the store.
+    /// </summary>
+    public async Task<bool> HasDivergedAsync()
+    {
+        if (History.ChangeFiles.Count == 0 || History.Head == state.LastChangeFile)
+            return false;
+        (BackupFileName head, long revision) = (History.Head, reader.WithStore(static store => store.Revision));
+        if (head.Revision > revision)
+            return true;
+        // Two branches at one revision differ only in leases and records. That is a divergence too: a restore would choose the other, longer branch.
+        if (head.Revision == revision && IsChainComplete && head.ParentId != state.LastChangeFile!.Id
+            && (head.ParentId == 0 || head.ParentId != state.LastChangeFile.ParentId))
+            return true;
+        ChangeFileEncoder localChanges = new(job);
+        foreach (BackupFileName unrecorded in History.ChangeFiles
+            .Where(file => file.Revision > Math.Max(Math.Max(LastSavedRevision, localChanges.CompactedRevision), file.FromRevision))
+            .Take(ComparedFilesMax))
+        {
+            long after = Math.Max(unrecorded.FromRevision, localChanges.CompactedRevision);
+            using Stream? file = await OpenUnlessArchivedAsync(unrecorded).InPlace();
+            if (file is not null
+                && ChangeFileParser.HaveConflict(job.ReadFile(unrecorded, file), localChanges.EncodeVersions(after), after, unrecorded.Revision))
+                return true;
+        }
+        return false;
+    }
+
+    /// <summary>Returns the partial files that a killed writer of this history left behind.</summary>
+    public IEnumerable<string> AbandonedPartialFiles(BackupFileName? running) => names.Where(
+        name => name.EndsWith(FolderTarget.PartialSuffix, StringComparison.Ordinal)
+        && name[..^FolderTarget.PartialSuffix.Length] is var finalName && finalName != running?.ToString()
+        && (BackupFileName.Parse(finalName)?.History ?? HistoryReplacementMarker.Parse(finalName)?.History) == state.HistoryId);
+
+    private async Task<Stream?> OpenUnlessArchivedAsync(BackupFileName name)
+    {
+        try
+        {
+            return await job.OpenAsync(name).InPlace();
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+    }
+}

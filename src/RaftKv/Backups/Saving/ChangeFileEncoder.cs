@@ -1,0 +1,86 @@
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Produces the content of a change file in chunks, from one read view of the store.</summary>
+internal sealed class ChangeFileEncoder
+{
+    private const int PieceBytes = 64 * 1024;
+
+    private readonly BackupJob _job;
+    private readonly MvccReadTransaction _view;
+    private readonly ClusterTime? _clock;
+    private MvccStore? _store;
+
+    public ChangeFileEncoder(BackupJob job)
+    {
+        (_job, _view) = (job, job.OpenView(store => (_store = store).BeginRead()));
+        _clock = job.Read(() => ClusterClockRecord.Read(_view)) is var clock && clock != ClusterClockRecord.None ? clock.Reading.Time : null;
+        TableDigests = (LeaseAndRecordTables.Digest(LeaseAndRecordTables.EncodeLeases(ListBlobs, _clock)), LeaseAndRecordTables.Digest(
+            LeaseAndRecordTables.EncodeRecords(ListBlobs)));
+    }
+
+    public long Revision => _view.Revision;
+
+    /// <summary>The index of the last log entry that the view includes.</summary>
+    public long AppliedIndex => _view.Applied.Index;
+
+    public long CompactedRevision => _view.CompactedRevision;
+
+    /// <inheritdoc cref="BackupState.TableDigests"/>
+    public (long Leases, long Records) TableDigests { get; }
+
+    /// <param name="from">The revision after which the changes begin.</param>
+    /// <param name="savedDigests">The digests of the tables as last saved, so that unchanged tables are skipped. Null writes both tables.</param>
+    /// <param name="journal">Provides the revisions at which the tables changed.</param>
+    /// <param name="afterIndex">The index of the last log entry in the preceding backup file.</param>
+    public IEnumerable<ReadOnlyMemory<byte>> Read(
+        long from, (long Leases, long Records)? savedDigests, MetadataChangeJournal journal, long afterIndex)
+    {
+        BackupEntryWriter endEntry = new();
+        endEntry.WriteEnd(Revision);
+        bool areLeasesUnchanged = savedDigests?.Leases == TableDigests.Leases;
+        bool writesRecords = savedDigests?.Records != TableDigests.Records;
+        TransientValues[] rules = _job.Read(() => TransientValueRuleRecords.Read(_view));
+        MetadataChange[]? changes = journal.Read(_store!, afterIndex, Revision)?.Where(change => change.Kind != MetadataChangeKind.EmptyPut
+            || Array.Exists(rules, rule => change.Name.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
+        bool writesJournal = changes is not null && from < Revision && (changes.Length > 0 || writesRecords || !areLeasesUnchanged);
+        ReadOnlyMemory<byte> endedLeases = changes is null && from < Revision
+            ? LeaseAndRecordTables.EncodeLeasesEndedAfter(ListBlobs, afterIndex)
+            : default;
+        return EncodeVersions(from)
+            .Concat(writesJournal ? JournalEntryCodec.Write(changes!) : [])
+            .Concat(endedLeases.IsEmpty ? [] : [endedLeases])
+            .Concat(areLeasesUnchanged && endedLeases.IsEmpty ? [] : LeaseAndRecordTables.EncodeLeases(ListBlobs, _clock))
+            .Concat(writesRecords || writesJournal ? LeaseAndRecordTables.EncodeRecords(ListBlobs) : [])
+            .Append(endEntry.Written);
+    }
+
+    /// <summary>Encodes the key versions after a revision.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> EncodeVersions(long from)
+    {
+        BackupEntryWriter entries = new();
+        (long Revision, int Order) next = (from + 1, 0);
+        while (_job.Read(ReadPiece))
+            yield return entries.Written;
+
+        bool ReadPiece()
+        {
+            entries.Clear();
+            _view.ReadVersionsFrom(next.Revision, next.Order, PieceBytes, (in version) =>
+            {
+                entries.WriteVersion(version);
+                next = (version.Revision, version.Order + 1);
+            });
+            return !entries.Written.IsEmpty;
+        }
+    }
+
+    private IReadOnlyList<NamedBlob> ListBlobs(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count)
+    {
+        _job.ReportProgress();
+        return _job.Read(() => _view.ListBlobs(prefix.Span, after.Span, count));
+    }
+}

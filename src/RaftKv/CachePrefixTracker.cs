@@ -1,0 +1,52 @@
+namespace RaftKv;
+
+/// <summary>Tracks the key prefixes that a store or client has declared as a distributed cache, so that each is declared once.</summary>
+/// <remarks>The cache's puts carry <see cref="PutOptions.CachePrefix"/>, which reaches the store through any decorator.</remarks>
+internal sealed class CachePrefixTracker(TimeProvider time)
+{
+    // Bounded, because each declaration is permanent and a decorator might add a different prefix for each user.
+    private const int PrefixesMax = 64;
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _lock = new();
+    private volatile ReadOnlyMemory<byte>[] _declared = [];
+    private long _refusedAt;
+
+    /// <summary>The first byte of every cache entry. No text, JSON or protobuf begins with it.</summary>
+    public static ReadOnlyMemory<byte> EntryMarker { get; } = new byte[] { 1 };
+
+    /// <summary>
+    /// Returns the prefix that must be declared before this put, including any prefix that a decorator added. Returns null if there is none.
+    /// </summary>
+    public ReadOnlyMemory<byte>? FindUndeclared(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
+    {
+        if (options is not { CachePrefix: { IsEmpty: false } cachePrefix } || !value.Span.StartsWith(EntryMarker.Span))
+            return null;
+        ReadOnlyMemory<byte>[] declared = _declared;
+        foreach (ReadOnlyMemory<byte> prefix in declared)
+        {
+            if (key.Span.StartsWith(prefix.Span))
+                return null;
+        }
+        bool isBackingOff = Volatile.Read(ref _refusedAt) is not 0 and var refusedAt && time.GetElapsedTime(refusedAt) < RetryInterval;
+        if (isBackingOff || declared.Length >= PrefixesMax || key.Span.IndexOf(cachePrefix.Span) is not (>= 0 and var offset))
+            return null;
+        return key[..(offset + cachePrefix.Length)];
+    }
+
+    public void MarkDeclared(ReadOnlyMemory<byte> prefix)
+    {
+        lock (_lock)
+        {
+            if (!Array.Exists(_declared, known => known.Span.SequenceEqual(prefix.Span)))
+                _declared = [.. _declared, prefix.ToArray()];
+        }
+    }
+
+    /// <summary>
+    /// Records that a server refused a declaration. Declarations resume after a minute, because the server may have been upgraded by then.
+    /// </summary>
+    /// <returns>Whether this is the first refusal.</returns>
+    public bool RecordRefusal() => Interlocked.Exchange(ref _refusedAt, Math.Max(1, time.GetTimestamp())) == 0;
+}

@@ -1,0 +1,106 @@
+using RaftKv.Commands;
+using RaftKv.Housekeeping;
+using RaftKv.Machine;
+using RaftKv.Node;
+
+namespace RaftKv.Calls;
+
+/// <summary>
+/// Rejects writes that would grow the store while it is full or an alarm is active, before they use a log entry. If this member lags and misses an
+/// alarm, the state machine rejects the write when it is applied.
+/// </summary>
+internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor space, Func<bool> mayDropHistory)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
+    // Compacted pages are free on the disk only after two checkpoints. While space is short, one runs every half second.
+    private static readonly TimeSpan DiskReclaimDelay = TimeSpan.FromSeconds(2);
+
+    // When a write last found history that was about to be dropped, or 0.
+    private long _pendingCompactionSeenAt;
+
+    /// <summary>Whether the quota or an alarm rejects puts.</summary>
+    public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || space.IsFull);
+
+    /// <inheritdoc cref="KeyValueStoreStatus.WriteRefusal"/>
+    public string? RefusalReason => RefusesPuts ? CreateAlarmError(machine.Alarms is [var alarm, ..] ? alarm.Kind : AlarmKind.NoSpace).Message
+        : node.IsShortOfSpace ? "The disk is nearly full, so this member rejects puts. Delete keys and compact, or free disk space."
+        : null;
+
+    /// <summary>
+    /// Lets a command use the reserve if the caller is in a <see cref="SpaceReserveScope"/>, and checks that the store has room for it.
+    /// </summary>
+    /// <returns>False if the caller must call <see cref="WaitForSpaceAsync"/> before it proposes the command.</returns>
+    /// <exception cref="RaftKvException">The command is rejected, and was not proposed.</exception>
+    public bool TryAdmit(StoreCommand command)
+    {
+        if (!machine.IsOpen)
+            return true;
+        if (SpaceReserveScope.Current is not SpaceReserveUse.None and var use && (command is OperationCommand || command.GrowsStore)
+            && node.Status.ActiveFormat.Machine >= MachineFormat.Eighth)
+        {
+            command.ReserveUse = use;
+        }
+        if (command.GrowsStore && ShouldWaitForSpace(command, machine.Signal.Revision, waited: TimeSpan.Zero))
+            return false;
+        ThrowIfRejected(command);
+        return true;
+    }
+
+    /// <summary>Waits while a compaction or a checkpoint makes room.</summary>
+    /// <exception cref="RaftKvException">There is still no room. The command was not proposed.</exception>
+    public async ValueTask WaitForSpaceAsync(StoreCommand command, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        (long start, long revision) = (node.Time.GetTimestamp(), machine.Signal.Revision);
+        while (node.Time.GetElapsedTime(start) is var waited && waited + PollInterval < timeout && ShouldWaitForSpace(command, revision, waited))
+            await Task.WhenAny(Task.Delay(PollInterval, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
+        ThrowIfRejected(command);
+    }
+
+    public static RaftKvException CreateAlarmError(AlarmKind kind) => kind == AlarmKind.Corrupt
+        ? new(
+            "The members hold different states, and no majority agrees on which is correct. Puts and new leases are rejected until that is resolved.",
+            WriteOutcome.NotApplied) { Error = RaftKvError.Storage }
+        : new("The store has reached its quota, so puts and new leases are rejected. Delete keys and compact, or raise StoreBytesMax.",
+            WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
+
+    private void ThrowIfRejected(StoreCommand command)
+    {
+        if (FindBlockingAlarm(command) is not { } kind)
+            return;
+        throw kind != AlarmKind.NoSpace || command.ReserveUse == SpaceReserveUse.None
+            ? CreateAlarmError(kind)
+            : new("The store has reached its quota, and has used up the reserve for work that frees space. Compact, or raise StoreBytesMax.",
+                WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
+    }
+
+    private AlarmKind? FindBlockingAlarm(StoreCommand command)
+    {
+        bool isFull = command.ReserveUse == SpaceReserveUse.None
+            ? space.IsFull
+            : command.ReserveUse == SpaceReserveUse.CleanupStep && !space.HasReserveLeft();
+        return StoredAlarmTable.FindBlockingAlarm(command, machine.Alarms) ?? (isFull && command.GrowsStore ? AlarmKind.NoSpace : null);
+    }
+
+    // Whether the command lacks room now, but may get it from a checkpoint, or because the leader drops the history up to a revision.
+    private bool ShouldWaitForSpace(StoreCommand command, long revision, TimeSpan waited)
+    {
+        if (waited < DiskReclaimDelay && space.NeedsCheckpointForSpace(command.ReserveUse))
+            return node.Status.StopReason is null;
+        bool lacksDisk = command.ReserveUse == SpaceReserveUse.None && space.IsLeaderDiskLow;
+        if ((!lacksDisk && FindBlockingAlarm(command) is null) || node.Status.StopReason is not null
+            || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
+        {
+            return false;
+        }
+        if (Math.Max(1, machine.Store.CompactedRevision) < revision || machine.Store.CompactionPending)
+        {
+            Volatile.Write(ref _pendingCompactionSeenAt, Math.Max(1, node.Time.GetTimestamp()));
+            return true;
+        }
+        // If the store has room, the leader is about to clear the alarm.
+        return lacksDisk
+            ? Volatile.Read(ref _pendingCompactionSeenAt) is not 0 and var at && node.Time.GetElapsedTime(at) < DiskReclaimDelay
+            : space.IsWellBelowQuota;
+    }
+}

@@ -1,0 +1,24 @@
+namespace RaftKv.Commands;
+
+/// <summary>
+/// The range of IDs for the leases of keys with a <see cref="PutOptions.TimeToLive"/>. Downtime counts for these leases. The kind is part of the ID,
+/// so that it passes unchanged through the etcd API, backups and members of earlier releases.
+/// </summary>
+internal static class TtlLeaseIdRange
+{
+    /// <summary>The start of the range: "TTL" in ASCII, followed by zeros. It is never generated.</summary>
+    public const long First = 0x54544CL << (8 * (sizeof(long) - PrefixBytes));
+
+    /// <summary>How many leading bytes all IDs of the range share.</summary>
+    public const int PrefixBytes = 3;
+
+    private const long SuffixMask = (1L << (8 * (sizeof(long) - PrefixBytes))) - 1;
+
+    public static bool Contains(long id) => (id & ~SuffixMask) == First;
+
+    /// <summary>Maps a random number into the range.</summary>
+    public static long MapIntoRange(long random) => First | Math.Max(1, random & SuffixMask);
+
+    /// <summary>Maps a random number to an ID outside the range. It is positive, like the IDs that etcd generates.</summary>
+    public static long MapOutsideRange(long random) => Math.Max(1, (random & long.MaxValue) is var id && Contains(id) ? id & SuffixMask : id);
+}

@@ -1,0 +1,111 @@
+namespace RaftKv.Coordination;
+
+/// <summary>Runs the function of an optimistic transaction until it commits.</summary>
+/// <remarks>No await here continues inline, because the caller's function may follow it.</remarks>
+internal sealed class OptimisticTransactionRunner(IKeyValueStore store, TimeProvider time, LocalKeyLockTable keyLocks, ContentionBackoff backoff)
+{
+    // Half of the default limit for the operations in a transaction.
+    private const int PrefetchedMax = 64;
+    private const int PauseFactorMax = 2;
+
+    // The same as the default timeout of a lock.
+    public static readonly TimeSpan ConflictTimeout = WaitOptions.Default.WaitTimeout;
+    private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
+
+    public async ValueTask<T> RunAsync<T>(Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken)
+    {
+        WaitDeadline deadline = new(time, ConflictTimeout);
+        OptimisticTransaction attempt = new(store, cancellationToken);
+        IDisposable? reservation = null;
+        List<(KeyRange Keys, bool KeysOnly)> compactedReads = [];
+        try
+        {
+            for (int conflicts = 0; ;)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                long start = time.GetTimestamp();
+                // Prefetch the reads that failed before. A value that is dropped while the function runs is readable only as the snapshot begins.
+                await attempt.PrefetchAsync(compactedReads).ConfigureAwait(false);
+                (bool hasReturned, T result) = await TryRunFunctionAsync(function, attempt).ConfigureAwait(false);
+                compactedReads = [.. compactedReads.Concat(attempt.CompactedReads).TakeLast(PrefetchedMax)];
+                if (hasReturned && attempt.IsReadOnly)
+                    return result;
+                string[] keys = attempt.Keys;
+                OptimisticTransaction? next = null;
+                if (hasReturned && (reservation ??= keyLocks.TryEnter(keys)) is not null)
+                {
+                    start += await BackOffAsync(attempt, cancellationToken).ConfigureAwait(false);
+                    next = await attempt.CommitAsync().ConfigureAwait(false);
+                    foreach ((string key, KeyValue? read) in attempt.ReadAndWrittenKeys)
+                        backoff.RecordAttempt(key, read, start, writes: next is null ? 1 : 0);
+                    if (next is null)
+                        return result;
+                    conflicts++;
+                }
+                if (deadline.IsExpired)
+                    throw ConflictTimeoutError(keys);
+                if (reservation is null)
+                    reservation = await keyLocks.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
+                // Pause after every second conflict. An immediate retry always beats a process that must read first, and a pause lets that process
+                // finish. Alternating avoids both starvation and constant conflicts.
+                if (conflicts % 2 == 1 && next is not null)
+                {
+                    await Task.Delay(RandomPause(time.GetElapsedTime(start)), time, cancellationToken).ConfigureAwait(false);
+                    next = null;
+                }
+                attempt = next ?? new OptimisticTransaction(store, cancellationToken);
+            }
+        }
+        finally
+        {
+            reservation?.Dispose();
+        }
+    }
+
+    private static async ValueTask<(bool HasReturned, T Result)> TryRunFunctionAsync<T>(
+        Func<OptimisticTransaction, Task<T>> function, OptimisticTransaction attempt)
+    {
+        try
+        {
+            T result = await function(attempt).ConfigureAwait(false);
+            return (!attempt.IsCompacted, result);
+        }
+        catch (Exception) when (attempt.IsCompacted)
+        {
+            // The snapshot was compacted before the function finished reading, so the function runs again.
+            return (false, default!);
+        }
+        finally
+        {
+            attempt.End();
+        }
+    }
+
+    // Returns the time that it waited, in timestamp units.
+    private async ValueTask<long> BackOffAsync(OptimisticTransaction attempt, CancellationToken cancellationToken)
+    {
+        long start = time.GetTimestamp();
+        foreach ((string key, _) in attempt.ReadAndWrittenKeys)
+        {
+            if (await backoff.WaitAsync(key, cancellationToken).InPlace())
+                break;
+        }
+        return time.GetTimestamp() - start;
+    }
+
+    // A random pause of a few attempts. A longer one would miss the time in which the winner backs off.
+    private TimeSpan RandomPause(TimeSpan attemptDuration)
+    {
+        double maxMillis = Math.Min(Math.Max(1, attemptDuration.TotalMilliseconds) * PauseFactorMax, PauseMax.TotalMilliseconds);
+        return TimeSpan.FromMilliseconds(maxMillis * (StoreEnvironment.NextRandom(store) & 1023) / 1024);
+    }
+
+    public static RaftKvException ConflictTimeoutError(string[] keys) => new(
+        $"The transaction conflicted with other writes for {ConflictTimeout}, and nothing was written. It read these keys: "
+        + $"{string.Join(", ", keys.Take(3))}. If its function writes to those keys directly, it conflicts with itself: write only through the "
+        + "transaction.",
+        WriteOutcome.NotApplied)
+    {
+        Error = RaftKvError.Timeout,
+    };
+}

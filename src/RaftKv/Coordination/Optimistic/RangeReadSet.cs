@@ -1,0 +1,56 @@
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>The ranges that an optimistic transaction has read, and the conditions that detect any change in them. Not thread-safe.</summary>
+/// <remarks>
+/// One condition per range detects inserts and changes. A deleted key is invisible to it, so each key also needs a condition of its own. Those would
+/// exceed a transaction's limit, so they are spread over nested transactions. A nested transaction cannot make its parent fail, but it can read a
+/// future revision. RaftKv and etcd then reject the whole transaction before any write, with <see cref="FutureRevisionException"/>.
+/// </remarks>
+internal sealed class RangeReadSet
+{
+    // The default limit of RaftKv and etcd. A nested transaction shares it with its parent.
+    private const int OperationsMax = 128;
+
+    private static readonly RangeOptions FutureRevisionOptions = new() { Revision = long.MaxValue, CountOnly = true };
+
+    // Both are keyed by bytes in hexadecimal, because keys need not be valid UTF-8.
+    private readonly SortedDictionary<string, Compare> _rangeConditions = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, (KeyValue Pair, bool HasValue)> _keys = new(StringComparer.Ordinal);
+
+    /// <summary>The ranges as text.</summary>
+    public IEnumerable<string> RangeDescriptions => _rangeConditions.Values.Select(static unchanged => unchanged.Keys.ToString());
+
+    /// <summary>The number of keys that were found in the ranges.</summary>
+    public int KeyCount => _keys.Count;
+
+    /// <summary>A text that is equal for equal ranges.</summary>
+    public static string IdOf(KeyRange range) => $"{Hex(range.Start)}-{(range.End is { } end ? Hex(end) : "end")}";
+
+    public void Add(KeyRange range, long revision, IReadOnlyList<KeyValue> pairs, bool keysOnly)
+    {
+        _rangeConditions[IdOf(range)] = Compare.ModRevision(range).Less(revision + 1);
+        foreach (KeyValue pair in pairs)
+            _keys[Hex(pair.Key)] = keysOnly ? _keys.GetValueOrDefault(Hex(pair.Key), (pair, false)) : (pair, true);
+    }
+
+    /// <summary>Returns a pair that was read with its value, or null.</summary>
+    public KeyValue? Find(string key) => _keys.Count > 0 && _keys.GetValueOrDefault(Hex(KeyRange.Bytes(key))) is (var pair, true) ? pair : null;
+
+    /// <summary>Adds the conditions to a commit.</summary>
+    public Transaction AddConditions(Transaction commit)
+    {
+        if (_rangeConditions.Count == 0)
+            return commit;
+        Compare[] compares = [.. commit.Compares, .. _rangeConditions.Values];
+        int groupSize = Math.Max(1, (OperationsMax - Math.Max(compares.Length, commit.Success.Count)) / 2);
+        IEnumerable<Operation> deletionChecks = _keys.Values.Select(static read => KeyRange.Single(read.Pair.Key)).Chunk(groupSize)
+            .Select(static keys => Operation.Nested(
+                Transaction.When([.. keys.Select(static key => Compare.Version(key).Greater(0))]).Else(
+                    Operation.Range(keys[0], FutureRevisionOptions))));
+        return new Transaction(compares, [.. commit.Success, .. deletionChecks], commit.Failure);
+    }
+
+    private static string Hex(ReadOnlyMemory<byte> key) => Convert.ToHexString(key.Span);
+}

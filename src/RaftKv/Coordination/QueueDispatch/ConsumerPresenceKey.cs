@@ -1,0 +1,99 @@
+using System.Globalization;
+using RaftKv.Transactions;
+using RaftKv.Watch;
+
+namespace RaftKv.Coordination;
+
+/// <summary>A key with a lease that shows this process to a queue's other consumers. Only the dispatcher's loop changes it.</summary>
+/// <param name="context">The store.</param>
+/// <param name="folder">The folder, in which the keys sort from oldest to newest.</param>
+/// <param name="publishesClock">Whether the value is a reading of this process's clock.</param>
+/// <param name="wake">Called when the lease is lost.</param>
+internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeys.KeyFolder folder, bool publishesClock, Action wake)
+{
+    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+
+    private HeldLease? _lease;
+
+    public string Id { get; private set; } = "";
+
+    public bool Exists => _lease is { IsAlive: true, EndedToken.IsCancellationRequested: false };
+
+    /// <summary>The revision of the last write.</summary>
+    public long Revision { get; private set; }
+
+    /// <summary>This process's clock at the last write.</summary>
+    public DateTimeOffset WrittenAt { get; private set; }
+
+    /// <summary>The number of older keys in the folder.</summary>
+    public long Rank { get; private set; }
+
+    public Operation DeleteOperation => folder.Delete(Id);
+
+    /// <summary>Creates the key, or writes it again.</summary>
+    public async ValueTask WriteAsync(TimeSpan timeToLive, long seenRevision)
+    {
+        for (bool isRetry = false; ; isRetry = true)
+        {
+            if (!Exists)
+            {
+                Revoke();
+                _lease = await context.Leases.TakeAsync(timeToLive, isRetry, CancellationToken.None).InPlace();
+                _lease.EndedToken.Register(wake);
+                Id = context.IdGenerator.Next(seenRevision, due: null);
+            }
+            try
+            {
+                await PutAsync(_lease!.Id).InPlace();
+                return;
+            }
+            catch (Exception error)
+            {
+                Revoke();
+                if (isRetry || error is not RaftKvException { Error: RaftKvError.LeaseNotFound })
+                    throw;
+            }
+        }
+    }
+
+    public void UpdateRank(WatchEvent change)
+    {
+        if (change.Revision > Revision && folder.FindId(change.Key.Span) is { } other && string.CompareOrdinal(other, Id) < 0)
+            Rank += change.Current is null ? -1 : change.Current.Version == 1 ? 1 : 0;
+    }
+
+    public async ValueTask DeleteAsync()
+    {
+        try
+        {
+            if (Exists)
+            {
+                await context.Store.TryCommitAsync(Transaction.Always(DeleteOperation)).InPlace();
+                await ReturnLeaseAsync().InPlace();
+            }
+        }
+        finally
+        {
+            Revoke();
+        }
+    }
+
+    /// <summary>Called when a transaction has applied <see cref="DeleteOperation"/>.</summary>
+    public ValueTask ReturnLeaseAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.Leases.ReturnAsync(lease) : default;
+
+    /// <summary>Removes the key by revoking its lease. It does not fail, and waits for at most a second.</summary>
+    public ValueTask RevokeAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.Leases.DiscardAsync(lease) : default;
+
+    private void Revoke() => _ = RevokeAsync().AsTask();
+
+    private async ValueTask PutAsync(long lease)
+    {
+        WrittenAt = context.Now;
+        string clockText = publishesClock ? WrittenAt.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture) : "";
+        Operation countOperation = Operation.Range(folder.Between(QueueKeys.KeyFolder.FirstId, Id), CountOnly);
+        Transaction put = Transaction.Always(Operation.Put(folder.KeyText(Id), clockText, new PutOptions { Lease = lease }), countOperation);
+        TransactionResult result = await context.Store.TryCommitAsync(put).InPlace()
+            ?? await context.Store.TransactAsync(Transaction.Always(countOperation)).InPlace();
+        (Revision, Rank) = (result.Revision, ((RangeResult)result.Results[^1]).Count);
+    }
+}

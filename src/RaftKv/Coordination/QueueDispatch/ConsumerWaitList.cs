@@ -1,0 +1,149 @@
+namespace RaftKv.Coordination;
+
+/// <summary>The calls of one process that wait for an item of one queue, oldest first. It is thread-safe.</summary>
+internal sealed class ConsumerWaitList(IKeyValueStore store, Action wake)
+{
+    private readonly Lock _lock = new();
+    private readonly LinkedList<Consumer> _waiting = [];
+    private readonly List<Consumer> _timedOut = [];
+    private bool _isClosed;
+
+    public int Count
+    {
+        get
+        {
+            lock (_lock)
+                return _waiting.Count;
+        }
+    }
+
+    /// <summary>The consumers whose timeout has passed. They still get an item if one is ready.</summary>
+    public Consumer[] TimedOutConsumers
+    {
+        get
+        {
+            lock (_lock)
+            {
+                _timedOut.RemoveAll(static consumer => consumer.Node.List is null);
+                return [.. _timedOut];
+            }
+        }
+    }
+
+    /// <summary>Waits for a claim. Returns no task if the list is closed, and a null claim if the time is up and no item is ready.</summary>
+    public Task<ClaimedItem?>? TryWait(WaitOptions options, WaitDeadline deadline, CancellationToken cancellationToken)
+    {
+        Consumer consumer = new(options, cancellationToken);
+        lock (_lock)
+        {
+            if (_isClosed)
+                return null;
+            _waiting.AddLast(consumer.Node);
+        }
+        return WaitAsync(consumer, deadline);
+    }
+
+    /// <summary>Refuses further consumers, unless one is waiting.</summary>
+    public bool TryClose()
+    {
+        lock (_lock)
+            return _isClosed = _waiting.Count == 0;
+    }
+
+    /// <summary>Returns the oldest consumers that have the same options.</summary>
+    public List<Consumer> PeekBatch(int countMax)
+    {
+        lock (_lock)
+            return [.. _waiting.TakeWhile(next => next.ClaimOptions == _waiting.First!.Value.ClaimOptions).Take(countMax)];
+    }
+
+    /// <summary>Defers the cancellation of consumers until <see cref="EndClaim"/>, and drops those that are already canceled.</summary>
+    public void BeginClaim(List<Consumer> consumers)
+    {
+        lock (_lock)
+        {
+            consumers.RemoveAll(static consumer => consumer.Node.List is null);
+            consumers.ForEach(static consumer => consumer.IsClaiming = true);
+        }
+    }
+
+    public void EndClaim(List<Consumer> consumers, List<ClaimedItem> claimed)
+    {
+        for (int i = 0; i < consumers.Count; i++)
+        {
+            if (i < claimed.Count)
+                Complete(consumers[i], claimed[i]);
+            lock (_lock)
+                consumers[i].IsClaiming = false;
+            if (consumers[i].Token.IsCancellationRequested)
+                Cancel(consumers[i]);
+        }
+    }
+
+    public void Complete(Consumer consumer, ClaimedItem? claimed)
+    {
+        if (TryRemove(consumer, evenIfClaiming: true))
+            InlineCompletion.Complete(store, () => consumer.SetResult(claimed));
+    }
+
+    public void FailAll(Exception failure)
+    {
+        Consumer[] all;
+        lock (_lock)
+        {
+            all = [.. _waiting];
+            _waiting.Clear();
+        }
+        InlineCompletion.Complete(store, () => Array.ForEach(all, consumer => consumer.SetException(failure)));
+    }
+
+    private async Task<ClaimedItem?> WaitAsync(Consumer consumer, WaitDeadline deadline)
+    {
+        using CancellationTokenRegistration registration = consumer.Token.UnsafeRegister(state => Cancel((Consumer)state!), consumer);
+        if (deadline.Timeout != Timeout.InfiniteTimeSpan)
+        {
+            while (!deadline.IsExpired && !consumer.Task.IsCompleted)
+            {
+                wake();
+                await deadline.WaitAsync(timeoutToken => new ValueTask(consumer.Task.WaitAsync(timeoutToken)), CancellationToken.None).InPlace();
+            }
+            lock (_lock)
+                _timedOut.Add(consumer);
+        }
+        wake();
+        return await consumer.Task.InPlace();
+    }
+
+    private void Cancel(Consumer consumer)
+    {
+        if (!TryRemove(consumer, evenIfClaiming: false))
+            return;
+        wake();
+        InlineCompletion.Complete(store, () => consumer.SetCanceled(consumer.Token));
+    }
+
+    private bool TryRemove(Consumer consumer, bool evenIfClaiming)
+    {
+        lock (_lock)
+        {
+            if (consumer.Node.List is null || (consumer.IsClaiming && !evenIfClaiming))
+                return false;
+            _waiting.Remove(consumer.Node);
+            return true;
+        }
+    }
+
+    internal sealed class Consumer(WaitOptions options, CancellationToken token) : TaskCompletionSource<ClaimedItem?>
+    {
+        public (TimeSpan TimeToLive, int? AttemptsMax) ClaimOptions { get; } = (options.TimeToLive, (options as TakeOptions)?.AttemptsMax);
+
+        public CancellationToken Token => token;
+
+        public LinkedListNode<Consumer> Node => field ??= new(this);
+
+        public bool IsClaiming { get; set; }
+
+        /// <summary>Whether the view has caught up with the store since the consumer's timeout.</summary>
+        public bool HasCurrentView { get; set; }
+    }
+}

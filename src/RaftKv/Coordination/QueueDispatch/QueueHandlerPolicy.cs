@@ -1,0 +1,69 @@
+namespace RaftKv.Coordination;
+
+/// <summary>What a hosted handler adds to a plain consumer: its description, and the items that it does not take now. It is thread-safe.</summary>
+/// <param name="time">The clock for timers.</param>
+internal sealed class QueueHandlerPolicy(TimeProvider time)
+{
+    /// <summary>How long an attempt without a timeout may run before it is reported.</summary>
+    public static readonly TimeSpan OverdueAfter = TimeSpan.FromMinutes(15);
+
+    // When a replica leaves, the unreadable items are tried again, because nobody may be left who can read them. The replica gets time to restart.
+    private static readonly TimeSpan RestartGracePeriod = TimeSpan.FromSeconds(30);
+
+    // They are also tried this often, because the watch does not report consumers of earlier releases.
+    private static readonly TimeSpan SkipTimeMax = TimeSpan.FromMinutes(5);
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<string> _skipped = [];
+    private WaitDeadline? _skipDeadline;
+    private volatile WaitEntry? _crashSuspectClaim;
+
+    public required TakeOptions Options { get; init; }
+
+    public required string Replica { get; init; }
+
+    public required TimeSpan? Timeout { get; init; }
+
+    /// <summary>Called with an item's ID when the item becomes a dead letter without a delivery.</summary>
+    public required Action<string, AttemptRecord> OnDeadLettered { get; init; }
+
+    /// <summary>Whether an item may have crashed a process. Such items run one at a time, so that a second crash does not affect the rest.</summary>
+    public static bool MayHaveCausedCrash(ReadyItem item) => item.Attempts?.Reason == AttemptRecord.UnfinishedReason;
+
+    public bool Accepts(ReadyItem item)
+    {
+        lock (_lock)
+            return !_skipped.Contains(item.Id) && !(MayHaveCausedCrash(item) && _crashSuspectClaim is { Released.IsCompleted: false });
+    }
+
+    public void RecordClaim(ClaimedItem claimed) => _crashSuspectClaim = MayHaveCausedCrash(claimed.Item) ? claimed.Claim : _crashSuspectClaim;
+
+    /// <summary>Leaves an item to the other replicas for a while.</summary>
+    public void Skip(string id)
+    {
+        lock (_lock)
+        {
+            _skipped.Add(id);
+            _skipDeadline ??= new WaitDeadline(time, SkipTimeMax);
+        }
+    }
+
+    public void OnHandlerLeft()
+    {
+        lock (_lock)
+            _skipDeadline = _skipDeadline?.Remaining > RestartGracePeriod ? new WaitDeadline(time, RestartGracePeriod) : _skipDeadline;
+    }
+
+    /// <summary>Ends the skips if their time has passed. Otherwise returns the time until they end.</summary>
+    public TimeSpan? ExpireSkips()
+    {
+        lock (_lock)
+        {
+            if (_skipDeadline?.Remaining is { Ticks: > 0 } remaining)
+                return remaining;
+            _skipped.Clear();
+            _skipDeadline = null;
+            return null;
+        }
+    }
+}

@@ -1,0 +1,87 @@
+using System.Collections.Concurrent;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Finds the first ready item for a queue's status, without a watch and without reading all claims.</summary>
+/// <remarks>
+/// The store counts a range without returning its keys. A range of IDs with as many claims as items has no ready item, and is skipped. Any other
+/// range is bisected. The first split is at the furthest item that this process has found, so the next new item usually costs one request.
+/// A claim whose item was deleted manually distorts the counts until a consumer removes it. That affects only the reported age.
+/// </remarks>
+internal sealed class OldestReadyItemFinder(IKeyValueStore store)
+{
+    private const int PageSize = 16;
+
+    private static readonly RangeOptions FirstPageOptions = new() { KeysOnly = true, Limit = PageSize };
+
+    // Bisection steps read fewer keys, because they mainly need the counts.
+    private static readonly RangeOptions BisectionPageOptions = new() { KeysOnly = true, Limit = PageSize / 4 };
+
+    // Each queue's first split point. It affects only the speed, not the result. It is kept only for queues with at least a page of claims.
+    private readonly ConcurrentDictionary<string, string> _splitIdByQueue = new();
+
+    public async ValueTask<string?> FindAsync(QueueKeys keys, CancellationToken cancellationToken)
+    {
+        string? split = _splitIdByQueue.GetValueOrDefault(keys.Name);
+        Page[] first = await ReadAsync(
+            keys, Bounds(QueueKeys.KeyFolder.FirstId, split, QueueKeys.KeyFolder.EndId), FirstPageOptions, cancellationToken).InPlace();
+        Stack<Page> pages = new(Enumerable.Reverse(first));
+        string? readyId = null;
+        while (readyId is null && pages.TryPop(out Page? page))
+        {
+            readyId = page.FirstReadyId;
+            if (readyId is not null || page.LastReadId is not { } last)
+                continue;
+            Page[] halves = await ReadAsync(
+                keys, Bounds(last + '\0', MidpointId(last, page), page.End), BisectionPageOptions, cancellationToken).InPlace();
+            foreach (Page half in Enumerable.Reverse(halves))
+                pages.Push(half);
+        }
+
+        if (first.Sum(static page => page.ClaimCount) < PageSize)
+            _splitIdByQueue.TryRemove(keys.Name, out _);
+        else if (string.CompareOrdinal(readyId, split) > 0)
+            _splitIdByQueue[keys.Name] = readyId!;
+        return readyId;
+    }
+
+    private static string[] Bounds(string from, string? split, string end) => split is null ? [from, end] : [from, split, end];
+
+    // Returns the ID halfway through the unread part of a range, or null if that part cannot be split. It is then read page by page.
+    private static string? MidpointId(string last, Page page)
+    {
+        if (!QueueItemId.IsValid(last))
+            return null;
+        UInt128 low = QueueItemId.PositionOf(last);
+        UInt128 high = QueueItemId.IsValid(page.End) ? QueueItemId.PositionOf(page.End) : new UInt128((ulong)page.Revision + 1, 0);
+        return high > low + 1 ? QueueItemId.Create(low + (high - low) / 2, due: null) : null;
+    }
+
+    // Reads the beginning of each range between two bounds, all at one revision.
+    private async ValueTask<Page[]> ReadAsync(QueueKeys keys, string[] bounds, RangeOptions options, CancellationToken cancellationToken)
+    {
+        QueueKeys.KeyFolder[] folders = [keys.Items, keys.Claims];
+        Operation[] reads = [.. bounds.Zip(bounds.Skip(1))
+            .SelectMany(range => folders.Select(folder => Operation.Range(folder.Between(range.First, range.Second), options)))];
+        TransactionResult found = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
+        return [.. found.Results.Cast<RangeResult>().Chunk(folders.Length).Select(
+            (read, index) => ToPage(keys, read, bounds[index + 1], found.Revision))];
+    }
+
+    private static Page ToPage(QueueKeys keys, RangeResult[] read, string end, long revision)
+    {
+        (RangeResult items, RangeResult claims) = (read[0], read[1]);
+        string[] itemIds = [.. items.Items.Select(keys.Items.IdOf)];
+        string[] claimIds = [.. claims.Items.Select(keys.Claims.IdOf)];
+        // Up to this ID, the page has every item and every claim.
+        string? last = new[] { items.More ? itemIds[^1] : null, claims.More ? claimIds[^1] : null }.Min(StringComparer.Ordinal);
+        bool isAllClaimed = items.Count == claims.Count && itemIds.SequenceEqual(claimIds);
+        return new Page(itemIds.Except(claimIds).FirstOrDefault(IsCoveredByPage), isAllClaimed ? null : last, end, claims.Count, revision);
+
+        bool IsCoveredByPage(string id) => (last is null || string.CompareOrdinal(id, last) <= 0) && QueueItemId.IsValid(id);
+    }
+
+    // LastReadId is null if the rest of the range, up to End, need not be searched.
+    private sealed record Page(string? FirstReadyId, string? LastReadId, string End, long ClaimCount, long Revision);
+}

@@ -1,0 +1,78 @@
+using RaftKv.Node.Telemetry;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Detects that a holder's key was deleted or detached from its lease, while the lease is still valid.</summary>
+/// <param name="store">The store.</param>
+/// <param name="time">The clock.</param>
+/// <param name="key">The key.</param>
+/// <param name="isStillOwned">Whether a pair read from the key still belongs to the holder.</param>
+/// <param name="onLost">Notifies the holder of the loss.</param>
+/// <param name="ended">Canceled when the hold ends.</param>
+internal sealed class KeyLossMonitor(
+    IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost, CancellationToken ended)
+{
+    // The key is watched only after this time. Most holds end sooner, and so need neither a read nor a watch.
+    private static readonly TimeSpan WatchDelay = TimeSpan.FromMilliseconds(100);
+
+    private readonly long _startedAt = time.GetTimestamp();
+    private int _isWatching;
+    private volatile bool _expectsDeletion;
+
+    /// <summary>Whether the holder itself is deleting the key, so that a deletion is not a loss.</summary>
+    public bool ExpectsDeletion
+    {
+        get => _expectsDeletion;
+        set => _expectsDeletion = value;
+    }
+
+    /// <summary>Whether it is time to <see cref="Watch"/>.</summary>
+    public bool IsWatchDue => Volatile.Read(ref _isWatching) == 0 && time.GetElapsedTime(_startedAt) >= WatchDelay;
+
+    /// <summary>Watches the key until the hold ends. A second call does nothing.</summary>
+    public void Watch()
+    {
+        if (Interlocked.Exchange(ref _isWatching, 1) == 0)
+            _ = WatchAsync();
+    }
+
+    /// <summary>Reads the key once. A watch alone reports nothing while its member is partitioned, or while the thread pool is blocked.</summary>
+    public async ValueTask CheckAsync()
+    {
+        try
+        {
+            await ReadAsync().InPlace();
+        }
+        catch (Exception failure) when (IsRequestFailure(failure))
+        {
+            // The next keep-alive checks again. If none succeeds, the hold expires.
+        }
+    }
+
+    private async Task WatchAsync()
+    {
+        TraceSuppressor.Suppress();
+        try
+        {
+            while (await CoordinationRules.RetryAsync(ReadAsync, time, ended).InPlace() is { } revision)
+                await KeyChangeWaiter.WaitForChangeAsync(store, KeyRange.Single(key), revision, onlyDeletes: false, ended).InPlace();
+        }
+        catch (Exception failure) when (IsRequestFailure(failure))
+        {
+            // The hold has ended, or the store rejects the watch. Without a watch, the key is still checked after each keep-alive.
+        }
+    }
+
+    // Returns the revision at which the key was intact, or null if it is not.
+    private async ValueTask<long?> ReadAsync()
+    {
+        RangeResult found = await store.RangeAsync(KeyRange.Single(key), cancellationToken: ended).InPlace();
+        if (found.Items is [var pair] && isStillOwned(pair))
+            return found.Revision;
+        if (!ExpectsDeletion)
+            onLost();
+        return null;
+    }
+
+    private static bool IsRequestFailure(Exception failure) => failure is RaftKvException or ObjectDisposedException or OperationCanceledException;
+}

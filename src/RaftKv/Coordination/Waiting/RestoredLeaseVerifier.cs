@@ -1,0 +1,60 @@
+using System.Collections.Concurrent;
+using RaftKv.Leases;
+
+namespace RaftKv.Coordination;
+
+/// <summary>
+/// Keeps a restored store from reporting the service instances and leaders of the original cluster. Their leases are restored too, but only a holder
+/// that uses this store renews its lease here.
+/// </summary>
+/// <remarks>
+/// A restore raises the revision by RevisionBump, so a key that is at least that many revisions old may predate a restore. Such a key is doubtful. It
+/// cannot simply be hidden, because it may just be old.
+/// </remarks>
+internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider time)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+
+    // The etcd API rounds a lease's remaining time to seconds, and the leader expires a lease slightly late.
+    private static readonly TimeSpan Tolerance = TimeSpan.FromSeconds(2);
+
+    // The revision at which each lease was last seen to be renewed. It becomes doubtful again after RevisionBump, because of further restores.
+    private readonly ConcurrentDictionary<long, long> _confirmedRevisionByLease = new();
+
+    /// <summary>Waits until the lease of each doubtful key is renewed or has expired. That takes up to about one time to live.</summary>
+    /// <returns>True if no key was doubtful. Otherwise, the caller must read the keys again.</returns>
+    public async ValueTask<bool> ConfirmAsync(IReadOnlyList<KeyValue> pairs, long revision, CancellationToken cancellationToken)
+    {
+        if (revision < StoreRecovery.RevisionBump)
+            return true;
+        long[] unconfirmed = [.. pairs.Where(MayPredateRestore).Select(static pair => pair.Lease).Distinct()];
+        await Task.WhenAll(unconfirmed.Select(lease => WaitForRenewalOrExpiryAsync(lease, revision, cancellationToken))).InPlace();
+        return unconfirmed.Length == 0;
+
+        bool MayPredateRestore(KeyValue pair) =>
+            pair.Lease != 0
+                && revision - Math.Max(pair.ModRevision, _confirmedRevisionByLease.GetValueOrDefault(pair.Lease)) >= StoreRecovery.RevisionBump;
+    }
+
+    // Polls a lease until it has expired or was renewed. A renewal is detected by the expiry time moving forward.
+    private async Task WaitForRenewalOrExpiryAsync(long lease, long revision, CancellationToken cancellationToken)
+    {
+        long start = time.GetTimestamp();
+        TimeSpan? firstExpiry = null;
+        while (true)
+        {
+            TimeSpan requestedAt = time.GetElapsedTime(start);
+            LeaseStatus? status = await store.Leases.GetAsync(lease, cancellationToken: cancellationToken).InPlace();
+            firstExpiry ??= time.GetElapsedTime(start) + status?.Remaining;
+            if (requestedAt + status?.Remaining > firstExpiry + Tolerance)
+            {
+                _confirmedRevisionByLease[lease] = revision;
+                return;
+            }
+            // Pause after the expiry too, because the lease's keys may be deleted slightly later.
+            await Task.Delay(PollInterval, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+            if (status is null)
+                return;
+        }
+    }
+}

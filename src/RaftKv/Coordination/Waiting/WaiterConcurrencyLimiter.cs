@@ -1,0 +1,205 @@
+namespace RaftKv.Coordination;
+
+/// <summary>
+/// Limits how many callers of this process wait in the store for one name. The others wait here in arrival order, and cost no lease, key or watch.
+/// </summary>
+/// <remarks>
+/// A caller is admitted until it acquires the hold or gives up, so holders are not limited. Each admitted caller has its own key, so a caller of
+/// another process waits behind at most <see cref="AdmittedMax"/> waiters of this one.
+/// </remarks>
+internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
+{
+    /// <summary>The maximum number of admitted callers per name.</summary>
+    public const int AdmittedMax = 32;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, TicketQueue> _queues = [];
+
+    internal enum State
+    {
+        /// <summary>Waits for admission.</summary>
+        Queued,
+
+        /// <summary>Is writing its key.</summary>
+        Entering,
+
+        /// <summary>Has a key, and does not know yet whether it must wait.</summary>
+        Entered,
+
+        /// <summary>Has found an older key that it must wait for.</summary>
+        Blocked,
+
+        /// <summary>Has left, or was refused.</summary>
+        Ended,
+    }
+
+    /// <summary>Adds a caller to the end of a name's queue. Dispose the ticket when the caller stops waiting.</summary>
+    /// <param name="name">The primitive's name.</param>
+    /// <param name="isExclusive">Whether the caller must write its key after all earlier callers, and before all later ones.</param>
+    public Ticket Enqueue(string name, bool isExclusive)
+    {
+        Ticket ticket;
+        lock (_lock)
+        {
+            if (!_queues.TryGetValue(name, out TicketQueue? queue))
+                _queues.Add(name, queue = new TicketQueue(name));
+            ticket = new Ticket(this, queue, isExclusive);
+            queue.Queued.AddLast(ticket.Node);
+        }
+        Dispatch(ticket.TicketQueue);
+        return ticket;
+    }
+
+    private void Transition(Ticket ticket, State state, RaftKvException? outage = null)
+    {
+        TicketQueue queue = ticket.TicketQueue;
+        lock (_lock)
+        {
+            queue.Transition(ticket, state);
+            while (outage is not null && queue.Queued.First?.Value is { } queued)
+                queue.Decide(queued, State.Ended, outage);
+        }
+        Dispatch(queue);
+    }
+
+    private void MarkTimedOut(Ticket ticket)
+    {
+        lock (_lock)
+            ticket.TicketQueue.TimedOutTickets.Enqueue(ticket);
+        Dispatch(ticket.TicketQueue);
+    }
+
+    // Notifies the admitted and refused callers. They continue inline and may re-enter this method, so one thread notifies them in a loop. Recursion
+    // would overflow the stack on a long queue.
+    private void Dispatch(TicketQueue queue)
+    {
+        for (bool isDispatcher = false; ; isDispatcher = true)
+        {
+            Ticket? next;
+            lock (_lock)
+            {
+                if (queue.IsDispatching && !isDispatcher)
+                    return;
+                queue.IsDispatching = (next = queue.NextTicketToNotify()) is not null;
+                if (next is null)
+                {
+                    if (queue.IsEmpty && _queues.GetValueOrDefault(queue.Name) == queue)
+                        _queues.Remove(queue.Name);
+                    return;
+                }
+            }
+            InlineCompletion.Complete(store, next.AdmissionDecided.SetResult);
+        }
+    }
+
+    /// <summary>One caller's position. Its state is guarded by the admission's lock.</summary>
+    internal sealed class Ticket : IDisposable
+    {
+        private readonly WaiterConcurrencyLimiter _admission;
+
+        public Ticket(WaiterConcurrencyLimiter admission, TicketQueue queue, bool isExclusive) =>
+            (_admission, TicketQueue, IsExclusive, Node) = (admission, queue, isExclusive, new LinkedListNode<Ticket>(this));
+
+        public TicketQueue TicketQueue { get; }
+
+        public bool IsExclusive { get; }
+
+        public LinkedListNode<Ticket> Node { get; }
+
+        public State State { get; set; }
+
+        public TaskCompletionSource AdmissionDecided { get; } = new();
+
+        public RaftKvException? Outage { get; set; }
+
+        /// <summary>Waits for admission.</summary>
+        /// <returns>False if the timeout has passed and an earlier caller is blocked, which means that this caller would be blocked too.</returns>
+        /// <exception cref="RaftKvException">An earlier caller found the cluster unavailable.</exception>
+        public async ValueTask<bool> WaitAsync(WaitDeadline deadline, CancellationToken cancellationToken)
+        {
+            while (!AdmissionDecided.Task.IsCompleted && !deadline.IsExpired)
+                await deadline.WaitAsync(token => new ValueTask(AdmissionDecided.Task.WaitAsync(token)), cancellationToken).InPlace();
+            if (!AdmissionDecided.Task.IsCompleted)
+            {
+                _admission.MarkTimedOut(this);
+                await AdmissionDecided.Task.WaitAsync(cancellationToken).InPlace();
+            }
+            return Outage is null
+                ? State != State.Ended
+                : throw new RaftKvException(
+                    $"This call for '{TicketQueue.Name}' was not sent, because the call queued ahead of it found the cluster unavailable. "
+                    + $"{Outage.Message}",
+                    WriteOutcome.NotApplied, inner: Outage)
+                { Error = Outage.Error };
+        }
+
+        public void MarkEntered() => _admission.Transition(this, State.Entered);
+
+        public void MarkBlocked() => _admission.Transition(this, State.Blocked);
+
+        /// <summary>Fails all queued callers. Otherwise each would wait for a request timeout of its own, one after another.</summary>
+        public void ReportOutage(RaftKvException outage) => _admission.Transition(this, State.Ended, outage);
+
+        public void Dispose() => _admission.Transition(this, State.Ended);
+    }
+
+    /// <summary>The callers of one name.</summary>
+    internal sealed class TicketQueue(string name)
+    {
+        private readonly Queue<Ticket> _ticketsToNotify = new();
+        private int _admittedCount;
+        private int _enteringCount;
+        private int _blockedCount;
+        private bool _isEnteringExclusive;
+
+        public string Name => name;
+
+        public LinkedList<Ticket> Queued { get; } = new();
+
+        /// <summary>Callers whose timeout has passed while they were queued. Some may have been admitted since.</summary>
+        public Queue<Ticket> TimedOutTickets { get; } = new();
+
+        public bool IsDispatching { get; set; }
+
+        public bool IsEmpty => _admittedCount == 0 && Queued.Count == 0;
+
+        /// <summary>Admits or refuses callers, and returns the next one to notify, or null.</summary>
+        public Ticket? NextTicketToNotify()
+        {
+            while (Queued.First?.Value is { } first && _admittedCount < AdmittedMax
+                && (_enteringCount == 0 || !(first.IsExclusive || _isEnteringExclusive)))
+            {
+                _isEnteringExclusive = first.IsExclusive;
+                Decide(first, State.Entering);
+            }
+            while (TimedOutTickets.TryPeek(out Ticket? overdue) && (_blockedCount > 0 || overdue.State != State.Queued))
+            {
+                if (TimedOutTickets.Dequeue().State == State.Queued)
+                    Decide(overdue, State.Ended);
+            }
+            return _ticketsToNotify.TryDequeue(out Ticket? next) ? next : null;
+        }
+
+        public void Decide(Ticket ticket, State state, RaftKvException? outage = null)
+        {
+            Transition(ticket, state);
+            ticket.Outage = outage;
+            _ticketsToNotify.Enqueue(ticket);
+        }
+
+        public void Transition(Ticket ticket, State state)
+        {
+            if (ticket.State == State.Queued)
+                Queued.Remove(ticket.Node);
+            AdjustCounts(ticket.State, -1);
+            AdjustCounts(ticket.State = state, 1);
+        }
+
+        private void AdjustCounts(State state, int delta)
+        {
+            _admittedCount += state is State.Queued or State.Ended ? 0 : delta;
+            _enteringCount += state == State.Entering ? delta : 0;
+            _blockedCount += state == State.Blocked ? delta : 0;
+        }
+    }
+}

@@ -1,0 +1,138 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using RaftKv.Watch;
+
+namespace RaftKv;
+
+/// <summary>
+/// Keeps an immutable copy of a range up to date. It reads the range at one revision and then watches it. If the watch's revision is compacted, it
+/// reads the range again.
+/// </summary>
+/// <param name="store">The store.</param>
+/// <param name="range">The keys.</param>
+/// <param name="apply">
+/// Builds the next copy from the previous one (null after a full read), the changes (a null pair is a deletion) and the revision.
+/// </param>
+/// <param name="time">The clock for retry delays.</param>
+/// <param name="ownerName">The object name for <see cref="ObjectDisposedException"/>.</param>
+[SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
+internal sealed class WatchedRangeCache<TCopy>(
+    IKeyValueStore store, KeyRange range, Func<TCopy?, IEnumerable<(string Key, KeyValue? Pair)>, long, TCopy> apply, TimeProvider time,
+    string ownerName)
+    where TCopy : class
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private TaskCompletionSource _changed = NewSignal();
+    private TCopy? _current;
+    private long _revision;
+    private Exception? _endReason;
+    private Exception? _failure;
+
+    public TCopy Current => Volatile.Read(ref _current)!;
+
+    /// <summary>The reason why the updates have ended, or null while they continue.</summary>
+    public Exception? EndReason => Volatile.Read(ref _endReason);
+
+    /// <summary>Like <see cref="EndReason"/>, but null if the owner stopped the updates.</summary>
+    public Exception? Failure => Volatile.Read(ref _failure);
+
+    /// <summary>Completes when the updates have ended.</summary>
+    public Task Completion { get; private set; } = Task.CompletedTask;
+
+    /// <summary>Reads the range, and starts to watch it.</summary>
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        await ReadAsync(cancellationToken).ConfigureAwait(false);
+        Completion = RunAsync();
+    }
+
+    /// <summary>Yields the current copy, and then each newer one. Changes in quick succession may be combined.</summary>
+    public async IAsyncEnumerable<TCopy> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        TCopy? last = null;
+        while (true)
+        {
+            Task changed = Volatile.Read(ref _changed).Task;
+            if (Current is var next && next != last)
+                yield return last = next;
+            else if (EndReason is { } reason)
+                throw reason;
+            else
+                await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    public async ValueTask StopAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await Completion.ConfigureAwait(false);
+    }
+
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private async Task ReadAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            long revision = (await store.RangeAsync(range, new RangeOptions { CountOnly = true }, cancellationToken).ConfigureAwait(false)).Revision;
+            List<(string, KeyValue?)> pairs = [];
+            try
+            {
+                RangeOptions atRevision = new() { Revision = revision };
+                await foreach (KeyValue pair in store.EnumerateAsync(range, atRevision, cancellationToken).ConfigureAwait(false))
+                    pairs.Add((pair.KeyText, pair));
+                Publish(null, pairs, revision);
+                return;
+            }
+            catch (CompactedException)
+            {
+                // The revision was compacted during the read, so the read starts again.
+            }
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        for (bool needsReload = false; ;)
+        {
+            try
+            {
+                if (needsReload)
+                    await ReadAsync(_stopping.Token).ConfigureAwait(false);
+                needsReload = false;
+                WatchOptions watchOptions = new() { FromRevision = _revision + 1, ReportsProgress = true };
+                await foreach (WatchBatch batch in store.WatchAsync(range, watchOptions, _stopping.Token).ConfigureAwait(false))
+                    Publish(Current, batch.Events.Select(ToChange), batch.Revision);
+            }
+            catch (CompactedException)
+            {
+                // The watch was interrupted for so long that its revision was compacted.
+                needsReload = true;
+            }
+            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error) && !_stopping.IsCancellationRequested)
+            {
+                await Task.Delay(RetryDelay, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+            catch (Exception reason)
+            {
+                Volatile.Write(ref _failure, _stopping.IsCancellationRequested ? null : reason);
+                Volatile.Write(ref _endReason, _failure ?? new ObjectDisposedException(ownerName));
+                Signal();
+                return;
+            }
+        }
+    }
+
+    private static (string, KeyValue?) ToChange(WatchEvent change) => (System.Text.Encoding.UTF8.GetString(change.Key.Span), change.Current);
+
+    private void Publish(TCopy? previous, IEnumerable<(string, KeyValue?)> changes, long revision)
+    {
+        Volatile.Write(ref _current, apply(previous, changes, revision));
+        _revision = revision;
+        Signal();
+    }
+
+    private void Signal() => Interlocked.Exchange(ref _changed, NewSignal()).SetResult();
+}

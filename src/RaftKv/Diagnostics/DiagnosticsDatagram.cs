@@ -1,0 +1,48 @@
+using System.Buffers.Binary;
+using System.Text.Json;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>A datagram that requests or returns a member's facts. The format is in docs/internals/wire.md.</summary>
+/// <param name="RequestId">A random request ID, which the response echoes.</param>
+/// <param name="HashRevision">In a request, the revision up to which to hash the history, or 0 for no hash.</param>
+/// <param name="Facts">Null in a request.</param>
+internal sealed record DiagnosticsDatagram(long RequestId, long HashRevision, MemberFacts? Facts)
+{
+    // The first byte. Lease datagrams begin with 1, and releases that know only those drop all other datagrams.
+    private const byte Marker = 2;
+    private const int HeaderBytes = 17;
+
+    public static bool HasMarker(ReadOnlySpan<byte> datagram) => datagram is [Marker, ..];
+
+    public byte[] Encode()
+    {
+        byte[] body = Facts is null ? [] : JsonSerializer.SerializeToUtf8Bytes(Facts, FactsJson.Default.MemberFacts);
+        byte[] bytes = new byte[HeaderBytes + body.Length];
+        bytes[0] = Marker;
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), RequestId);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(9), HashRevision);
+        body.CopyTo(bytes, HeaderBytes);
+        return bytes;
+    }
+
+    /// <summary>Returns null if the bytes are not a valid message.</summary>
+    public static DiagnosticsDatagram? Decode(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.Length < HeaderBytes || !HasMarker(bytes))
+            return null;
+        DiagnosticsDatagram request = new(
+            BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[9..]), null);
+        if (bytes.Length == HeaderBytes)
+            return request;
+        try
+        {
+            MemberFacts? facts = JsonSerializer.Deserialize(bytes[HeaderBytes..], FactsJson.Default.MemberFacts);
+            return facts is null ? null : request with { Facts = facts };
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,29 @@
+namespace RaftKv.Diagnostics;
+
+/// <summary>Measures the size of a member's directories, and the free space on their disks.</summary>
+internal sealed class DiskUsageMeter(params string?[] directories)
+{
+    // A member has a few dozen files. The limit bounds the scan of a directory that also holds other files.
+    private const int FilesMax = 10_000;
+
+    private static readonly EnumerationOptions AllFiles = new() { RecurseSubdirectories = true, AttributesToSkip = FileAttributes.ReparsePoint };
+
+    private readonly string[] _directories = [.. directories.Where(static path => !string.IsNullOrWhiteSpace(path)).Select(static path => path!)];
+
+    /// <summary>Returns the used and free bytes. Both are null if there is no directory, or if it cannot be read.</summary>
+    public (long? Used, long? Free) Measure()
+    {
+        if (_directories.Length == 0)
+            return default;
+        try
+        {
+            long used = _directories.SelectMany(static path => new DirectoryInfo(path).EnumerateFiles("*", AllFiles)).Take(FilesMax)
+                .DistinctBy(static file => file.FullName).Sum(static file => file.Exists ? file.Length : 0);
+            return (used, _directories.Min(static path => new DriveInfo(Path.GetFullPath(path)).AvailableFreeSpace));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            return default;
+        }
+    }
+}

@@ -1,0 +1,125 @@
+using System.Collections.Concurrent;
+using RaftKv.Node;
+using RaftKv.Raft;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>
+/// Requests diagnostic data from members, and responds to their requests. It uses datagrams, so it needs no leader and writes nothing.
+/// </summary>
+/// <param name="node">This member.</param>
+/// <param name="collectFacts">
+/// Returns this member's facts, including a hash up to the given revision unless that is 0. It may be slow, and must not throw.
+/// </param>
+internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, MemberFacts> collectFacts)
+{
+    // The maximum number of requests served at once. Further requests are dropped, and their senders retry.
+    private const int ConcurrentRequestsMax = 8;
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
+
+    private readonly ConcurrentDictionary<long, QueryRound> _rounds = new();
+    private readonly Lock _lock = new();
+    private readonly HashSet<(NodeId Requester, long Number)> _inFlight = [];
+    private bool _isHashing;
+
+    /// <summary>Repeats a request until all expected members have responded, or the timeout expires.</summary>
+    /// <param name="members">The members to query, which may include this one.</param>
+    /// <param name="expected">The subset of members to wait for.</param>
+    /// <param name="hashRevision">See <see cref="DiagnosticsDatagram.HashRevision"/>.</param>
+    /// <param name="timeout">The timeout.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public async Task<List<MemberFacts>> QueryAsync(
+        IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expected, long hashRevision, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        DiagnosticsDatagram request = new(node.DrawNumber(), hashRevision, null);
+        QueryRound round = _rounds[request.RequestId] = new QueryRound(expected);
+        // The timeout counts retries instead of elapsed time, so that a pause of this process does not use it up.
+        long retriesLeft = (long)(timeout / RetryInterval);
+        try
+        {
+            using ITimer retryTimer = node.Time.CreateTimer(
+                _ =>
+                {
+                    if (Interlocked.Decrement(ref retriesLeft) > 0)
+                        SendRequests(members, round, request);
+                    else
+                        round.Completion.TrySetResult();
+                },
+                null, RetryInterval, RetryInterval);
+            SendRequests(members, round, request);
+            await round.Completion.Task.WaitAsync(cancellationToken).InPlace();
+            return [.. round.Responses.Values.OrderBy(static facts => facts.Id)];
+        }
+        finally
+        {
+            _rounds.TryRemove(request.RequestId, out _);
+        }
+    }
+
+    /// <summary>Handles a datagram from another member.</summary>
+    public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
+    {
+        if (DiagnosticsDatagram.Decode(datagram.Span) is not { } message)
+            return;
+        if (message.Facts is null)
+            BeginResponse(from, message);
+        else
+            HandleResponse(from, message);
+    }
+
+    private void SendRequests(IReadOnlyList<NodeId> members, QueryRound round, DiagnosticsDatagram request)
+    {
+        foreach (NodeId member in members.Where(member => !round.Responses.ContainsKey(member)))
+        {
+            if (member == node.Status.NodeId)
+                BeginResponse(member, request);
+            else
+                node.SendDatagram(member, request.Encode());
+        }
+    }
+
+    private void HandleResponse(NodeId from, DiagnosticsDatagram response)
+    {
+        if (response.Facts!.Id != from.Value || !_rounds.TryGetValue(response.RequestId, out QueryRound? round))
+            return;
+        round.Responses[from] = response.Facts;
+        if (round.Expected.All(round.Responses.ContainsKey))
+            round.Completion.TrySetResult();
+    }
+
+    // Collects the facts on a read thread, because connection and timer threads must not block on the disk.
+    private void BeginResponse(NodeId requester, DiagnosticsDatagram request)
+    {
+        bool needsHash = request.HashRevision > 0;
+        lock (_lock)
+        {
+            if (node.Status.StopReason is not null || _inFlight.Count == ConcurrentRequestsMax || (needsHash && _isHashing)
+                || !_inFlight.Add((requester, request.RequestId)))
+                return;
+            _isHashing |= needsHash;
+        }
+        node.ContinueRead(() => Respond(requester, request));
+    }
+
+    private void Respond(NodeId requester, DiagnosticsDatagram request)
+    {
+        DiagnosticsDatagram response = request with { Facts = collectFacts(request.HashRevision) };
+        lock (_lock)
+        {
+            _inFlight.Remove((requester, request.RequestId));
+            _isHashing &= request.HashRevision <= 0;
+        }
+        if (requester == node.Status.NodeId)
+            HandleResponse(requester, response);
+        else if (response.Encode() is { Length: <= IRaftNode.DatagramBytesMax } datagram)
+            node.SendDatagram(requester, datagram);
+    }
+
+    private sealed record QueryRound(IReadOnlyList<NodeId> Expected)
+    {
+        public ConcurrentDictionary<NodeId, MemberFacts> Responses { get; } = new();
+
+        public TaskCompletionSource Completion { get; } = new();
+    }
+}

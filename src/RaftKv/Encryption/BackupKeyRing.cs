@@ -1,0 +1,56 @@
+using RaftKv.Node.Workers;
+
+namespace RaftKv.Encryption;
+
+/// <summary>The key that encrypts new backups, and all keys that may decrypt existing ones.</summary>
+internal sealed class BackupKeyRing
+{
+    private const int LengthMin = 32;
+
+    private readonly BackupKey[] _keys;
+
+    /// <param name="current">The key for new files, or null to write plain files.</param>
+    /// <param name="previous">A key that is used only for reading, or null.</param>
+    public BackupKeyRing(string? current, string? previous)
+    {
+        _keys = [.. new[] { current, previous }.OfType<string>().Select(static text => new BackupKey(text))];
+        Current = current is null ? null : _keys[0];
+    }
+
+    private BackupKeyRing(BackupKey? current, BackupKey[] keys) => (Current, _keys) = (current, keys);
+
+    public static BackupKeyRing None { get; } = new(current: null, previous: null);
+
+    public BackupKey? Current { get; }
+
+    /// <summary>The ID of <see cref="Current"/>, or 0 if new files are not encrypted.</summary>
+    public long CurrentId => Current?.Id ?? 0;
+
+    public bool IsEmpty => _keys.Length == 0;
+
+    /// <summary>Validates a configured key. The message never includes the key.</summary>
+    public static string? Validate(string setting, string? key) => key switch
+    {
+        null => null,
+        _ when SecretRedactor.IsPath(key) =>
+            $"{setting} looks like the path of a file, but must be the key itself. An application reads the file with "
+            + "File.ReadAllText(path) or AddKeyPerFile, and raftkv takes the path as --backup-encryption-key-file.",
+        _ when key.Trim().Length < LengthMin => $"{setting} must have {LengthMin} characters or more. Generate a key with 'openssl rand -hex 32'.",
+        _ when PlaceholderSecretDetector.IsPlaceholder(key) =>
+            $"{setting} looks like a placeholder. Check that the variable was expanded, or generate a key with 'openssl rand -hex 32'.",
+        _ => null,
+    };
+
+    public BackupKey? Find(long id) => Array.Find(_keys, key => key.Id == id);
+
+    /// <summary>Whether these keys can read a file with the given key ID.</summary>
+    public bool CanRead(long id) => id == 0 || Find(id) is not null;
+
+    public BackupKeyRing Union(BackupKeyRing others) =>
+        new(Current ?? others.Current, [.. _keys.Concat(others._keys).DistinctBy(static key => key.Id)]);
+
+    /// <summary>Describes a key that is not among these, in a phrase that follows "is encrypted with".</summary>
+    public string DescribeMissing(long id) => $"key {BackupKey.Describe(id)}, but " + (IsEmpty
+        ? "no backup encryption key is set"
+        : $"the backup encryption key is {string.Join(" or ", _keys.Select(static key => BackupKey.Describe(key.Id)))}");
+}

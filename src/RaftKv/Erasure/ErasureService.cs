@@ -1,0 +1,116 @@
+using RaftKv.Backups;
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Erasure;
+
+/// <summary>
+/// Requests an erasure for a caller on this member, and reports its progress. <see cref="ErasureStarter"/> does the leader's part, and
+/// <see cref="LocalFileEraser"/> each member's.
+/// </summary>
+internal sealed class ErasureService(
+    IRaftNode node, StoreReader reader, ErasureStarter starter, ErasureWaiter waiter, BackupScheduler? backups, Func<NodeId, string> nameOf)
+{
+    /// <summary>How long a caller waits for the members by default.</summary>
+    public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
+
+    // How long a status query waits for a change of the members to be applied.
+    private static readonly TimeSpan MembershipChangeTimeout = TimeSpan.FromSeconds(1);
+
+    /// <inheritdoc cref="KeyValueStore.EraseAsync"/>
+    public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout, bool isForced, CancellationToken cancellationToken)
+    {
+        TimeSpan patience = timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout ?? DefaultTimeout;
+        ArgumentOutOfRangeException.ThrowIfLessThan(patience, TimeSpan.Zero, nameof(timeout));
+        await starter.RequestAsync(isForced, cancellationToken).InPlace();
+        // Even with a short timeout, the history is compacted when the call returns, unless the backups hold the erasure up.
+        await WaitAsync(status => status.PendingReason is null || status.IsBlockedByBackup, starter.StartTimeout, cancellationToken).InPlace();
+        return await WaitAsync(static status => !status.IsRunning, patience, cancellationToken).InPlace();
+    }
+
+    /// <inheritdoc cref="KeyValueStore.GetErasureStatusAsync"/>
+    public async Task<ErasureStatus> GetStatusAsync(CancellationToken cancellationToken)
+    {
+        await reader.BarrierAsync(cancellationToken).InPlace();
+        return ReadStatus() is { AreMembersChanging: false } stable
+            ? stable
+            : await WaitAsync(static status => !status.AreMembersChanging, MembershipChangeTimeout, cancellationToken).InPlace();
+    }
+
+    private async Task<ErasureStatus> WaitAsync(Func<ErasureStatus, bool> isFinal, TimeSpan waitTimeout, CancellationToken cancellationToken)
+    {
+        ErasureStatus? status = null;
+        await waiter.WaitAsync(() => (status = TryReadStatus() ?? status) is not null && isFinal(status), waitTimeout, cancellationToken).InPlace();
+        return status ?? ReadStatus();
+    }
+
+    // The erasure continues while this member's state is being rebuilt.
+    private ErasureStatus? TryReadStatus()
+    {
+        try
+        {
+            return ReadStatus();
+        }
+        catch (RaftKvException unreadable) when (unreadable.Error is RaftKvError.Repairing or RaftKvError.Storage)
+        {
+            return null;
+        }
+    }
+
+    // A removal takes effect when it is appended, but the record of the former member appears only when it is applied. So read in this order.
+    private ErasureStatus ReadStatus()
+    {
+        IReadOnlyList<ClusterMember> currentMembers = node.Members.List();
+        RaftNodeStatus status = node.Status;
+        return reader.Read(view => ReadStatus(view, currentMembers, status));
+    }
+
+    private ErasureStatus ReadStatus(MvccReadTransaction view, IReadOnlyList<ClusterMember> currentMembers, RaftNodeStatus status)
+    {
+        ErasureRecord erasure = ErasureRecord.Read(view);
+        (bool isPending, long revision) = (erasure.PendingRevision > 0, Math.Max(erasure.PendingRevision, erasure.Revision));
+        ErasureReport? ReportOf(NodeId member) => isPending ? null : ErasureReport.Read(view, member);
+        MemberErasure[] members =
+        [
+            .. from member in currentMembers
+               where member.Kind != MemberKind.Witness
+               let report = ReportOf(member.NodeId)
+               select new MemberErasure
+               {
+                   NodeId = member.NodeId,
+                   Name = nameOf(member.NodeId),
+                   IsDone = report is { Step: ErasureStep.Done },
+                   IsAbsent = status.Health?.Absent.Contains(member.NodeId) == true,
+                   Failure = report is { Step: ErasureStep.Working, Text.Length: > 0 } ? report.Text : null,
+                   Remainders = report is { Step: ErasureStep.Done } ? ErasureTextCodec.Split(report.Text) : [],
+               },
+        ];
+        BackupErasure? backup = backups?.DescribeErasure(BackupState.Read(view), revision);
+        bool awaitsBackup = isPending && starter.AwaitsBackup(view, revision);
+        bool areMembersChanging = status.Applied < status.Raft.ConfigurationIndex;
+        bool hasLeaderFailed = members.Any(member => member.NodeId == node.Leader && member.Failure is not null);
+        return new ErasureStatus
+        {
+            Revision = revision,
+            PendingReason = isPending ? DescribeWait(awaitsBackup, backup?.Failure) : null,
+            IsBlockedByBackup = awaitsBackup && backup!.Failure is not null,
+            Members = members,
+            FormerMembers = [.. FormerMemberRecords.Read(view).Where(former => currentMembers.All(member => member.NodeId != former.NodeId)
+                && ReportOf(former.NodeId) is not { Step: ErasureStep.Done, Text: "" })],
+            AreMembersChanging = areMembersChanging,
+            Objects = isPending ? [] : ErasureTextCodec.Split(erasure.UnerasedObjectNames),
+            Backup = backup,
+            IsRunning = revision > 0 && (isPending || areMembersChanging || (backup is { IsSaved: false, Failure: null } && !hasLeaderFailed)
+                || members.Any(static member => member is { IsDone: false, IsAbsent: false, Failure: null })),
+        };
+    }
+
+    private static string DescribeWait(bool awaitsBackup, string? failure) => !awaitsBackup
+        ? "The leader starts the erasure when all replicated objects have stored a snapshot."
+        : "The erasure waits until the latest changes are backed up, because they could never be restored otherwise. To give up those restore "
+            + $"points, run raftkv erase --force, or call ForceErasureAsync.{(failure is null ? "" : $" Saving fails: {failure}")}";
+}

@@ -1,0 +1,235 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text;
+using Microsoft.Extensions.Logging;
+using RaftKv.Backups;
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Housekeeping;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+using RaftKv.Storage;
+
+namespace RaftKv.Erasure;
+
+/// <summary>Erases this member's files on a thread of its own, whenever they are behind the cluster's <see cref="ErasureRecord"/>.</summary>
+/// <remarks>
+/// The log and the store each record durably which erasure they have finished, and every step can be repeated. So the same code serves a member that
+/// has crashed, was absent, is new, or has received the store of a member that was not done.
+/// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The job may use the cancellation source after the store has closed.")]
+internal sealed class LocalFileEraser(
+    IRaftNode node, KeyValueStateMachine machine, ILogEraser? logEraser, StoreReader reader, StoreProposer proposer, BackupScheduler? backups,
+    KeyValueStoreOptions options)
+{
+    // If the copy cannot keep up with the writers, the switch makes them wait for it.
+    private const int CatchUpRoundsMax = 16;
+
+    private static readonly TimeSpan YieldPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan FailureDelay = TimeSpan.FromSeconds(5);
+
+    // A follower that is further behind needs a snapshot once the leader has released its log.
+    private static readonly TimeSpan FollowerTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(2);
+
+    private readonly BlockingJobRunner _threads = new(node.Time);
+    private readonly ILogger _logger = StoreLog.Of(options);
+    private readonly CancellationTokenSource _closing = new();
+    private readonly Lock _lock = new();
+    private bool _isRunning;
+    private bool _hasWork;
+    private TimeSpan _rewriteTime;
+
+    private NodeId Self => node.Status.NodeId;
+
+    private TimeProvider Time => _threads.Scheduler;
+
+    /// <summary>Starts the work if there is any. Does not block.</summary>
+    public void Wake()
+    {
+        lock (_lock)
+        {
+            _hasWork = true;
+            if (_isRunning || machine.Erasure.Revision == 0)
+                return;
+            _isRunning = true;
+        }
+        _ = _threads.Run(RunAsync);
+    }
+
+    /// <summary>Ends the work. Closing the state machine then waits for the step that is using its files.</summary>
+    public void Stop() => _closing.Cancel();
+
+    private async Task RunAsync()
+    {
+        TraceSuppressor.Suppress();
+        try
+        {
+            while (TryTakeWork())
+            {
+                if (await AttemptAsync(machine.Erasure.Revision).InPlace() is not { } pause)
+                    continue;
+                await _threads.Pause(pause, _closing.Token);
+                lock (_lock)
+                    _hasWork = true;
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The store is closing. The next start continues.
+        }
+    }
+
+    private bool TryTakeWork()
+    {
+        lock (_lock)
+        {
+            (_isRunning, _hasWork) = (_hasWork && node.Status.StopReason is null, false);
+            return _isRunning;
+        }
+    }
+
+    // Returns the pause before the next attempt, or null if none is needed.
+    private async Task<TimeSpan?> AttemptAsync(long revision)
+    {
+        try
+        {
+            return await EraseAsync(revision).InPlace() ? null : FailureDelay;
+        }
+        catch (RaftKvException)
+        {
+            // There is no leader, or the member is being repaired. Requests report that.
+            return RetryDelay;
+        }
+        catch (Exception failure) when (failure is not OperationCanceledException)
+        {
+            _closing.Token.ThrowIfCancellationRequested();
+            await ReportFailureAsync(revision, failure).InPlace();
+            // A rewrite that keeps failing then takes at most a fifth of the time.
+            return FailureDelay + (4 * _rewriteTime);
+        }
+    }
+
+    // Returns false while copies remain that only an operator can delete.
+    private async Task<bool> EraseAsync(long revision)
+    {
+        _rewriteTime = default;
+        if (revision == 0)
+            return true;
+        ILogEraser log = logEraser ?? throw new IOException("The node does not run the store's state machine directly.");
+        ErasureReport? report = reader.Read(view => ErasureReport.Read(view, Self));
+        bool isLogErased = await _threads.Wait(log.HasErasedAsync(revision), _closing.Token);
+        if (!isLogErased || machine.Store.ErasedRevision < revision || report is not { Step: ErasureStep.Done })
+        {
+            // A transfer that stays idle while this member applies its own report was abandoned.
+            machine.SnapshotReceiver?.MarkIdle();
+            if (!isLogErased)
+                await _threads.Wait(log.BeginAsync(revision), _closing.Token);
+            await ReportAsync(revision, report = report is { Step: ErasureStep.Working } ? report : new(ErasureStep.Working, "")).InPlace();
+            if (!isLogErased)
+                await EraseLogAsync(log, revision).InPlace();
+            if (machine.Store.ErasedRevision < revision)
+                await RewriteStoreAsync(revision).InPlace();
+            LogDeleted(machine.Rewriter!.DeleteCopies());
+        }
+        string[] remainingCopies = [.. (options.DescribeRollbackCopies?.Invoke() ?? []).Append(log.UnerasableDataDescription).OfType<string>()];
+        ErasureReport doneReport = new(ErasureStep.Done, ErasureTextCodec.Join(remainingCopies));
+        if (doneReport != report)
+        {
+            await ReportAsync(revision, doneReport).InPlace();
+            ErasureLog.Done(_logger, Self, revision);
+            foreach (string remainingCopy in remainingCopies)
+                ErasureLog.Remains(_logger, Self, remainingCopy);
+        }
+        return remainingCopies.Length == 0;
+    }
+
+    private async Task EraseLogAsync(ILogEraser log, long revision)
+    {
+        LogIndex lastIndex = machine.Applied.Index;
+        bool HaveFollowersCaughtUp() => !node.Members.List().Any(member => member.IsActive != false && member.Match < lastIndex);
+        await WaitAtMostAsync(FollowerTimeout, token => node.WaitForStatusAsync(_ => HaveFollowersCaughtUp(), token)).InPlace();
+        await _threads.Wait(log.ReleaseAsync(lastIndex), _closing.Token);
+        for (long start = Time.GetTimestamp(); Time.GetElapsedTime(start) < StepTimeout;)
+        {
+            await WaitAtMostAsync(FailureDelay, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= lastIndex, token)).InPlace();
+            if (await _threads.Wait(log.TryFinishAsync(revision), _closing.Token) is { } damaged)
+            {
+                LogDeleted(damaged);
+                return;
+            }
+            await _threads.Pause(RetryDelay, _closing.Token);
+        }
+        throw new IOException("The log's old entries are still needed, probably by another group of the host.");
+    }
+
+    private async Task RewriteStoreAsync(long revision)
+    {
+        StoreRewriter rewriter = machine.Rewriter!;
+        WorkThrottle throttle = new(Time, duration => _threads.Sleep(duration, _closing.Token), _threads.Scheduler.ProcessorCount);
+        long start = Time.GetTimestamp();
+        try
+        {
+            rewriter.Copy(revision, throttle.ThrottleAfterStep);
+            for (int round = 0; round == 0 || (rewriter.IsCopyBehind && round < CatchUpRoundsMax); round++)
+            {
+                await YieldAsync();
+                rewriter.CatchUp();
+            }
+            await YieldAsync();
+            rewriter.SwitchToCopy();
+            // A reader may be about to begin its transaction on the old file.
+            await WaitAtMostAsync(StepTimeout, machine.Readers.WaitUntilEmptyAsync).InPlace();
+        }
+        finally
+        {
+            _rewriteTime = Time.GetElapsedTime(start);
+            rewriter.End();
+        }
+        backups?.RequestRound();
+    }
+
+    // In a simulation, which has one thread, writes and crashes can happen between two steps only if the job pauses there.
+    private InPlaceAwait.Awaitable YieldAsync() => _threads.Pause(YieldPause, _closing.Token);
+
+    private async Task WaitAtMostAsync(TimeSpan timeout, Func<CancellationToken, Task> wait)
+    {
+        using CancellationTokenSource deadline = new(timeout, Time);
+        try
+        {
+            await _threads.Wait(wait(deadline.Token), _closing.Token);
+        }
+        catch (OperationCanceledException) when (!_closing.IsCancellationRequested)
+        {
+            // A slow follower or reader must not block the erasure.
+        }
+    }
+
+    private async Task ReportAsync(long revision, ErasureReport report)
+    {
+        EraseCommand command = new(report.Step, revision, Self.Value, Encoding.UTF8.GetBytes(report.Text));
+        StoreProposer.EnsureApplied(await _threads.Wait(proposer.ProposeOnceAsync(command)));
+    }
+
+    private async Task ReportFailureAsync(long revision, Exception failure)
+    {
+        ErasureLog.Failed(_logger, Self, failure.Message, failure is IOException or StorageException ? null : failure);
+        try
+        {
+            await ReportAsync(revision, new(ErasureStep.Working, ErasureTextCodec.Join(failure.Message))).InPlace();
+        }
+        catch (Exception unreported) when (unreported is RaftKvException or FutureRevisionException)
+        {
+            // The failure is logged, and the next attempt reports it if it persists.
+        }
+    }
+
+    private void LogDeleted(IReadOnlyList<string> damaged)
+    {
+        foreach (string file in damaged)
+            ErasureLog.DamagedDeleted(_logger, Self, file);
+    }
+}

@@ -1,0 +1,118 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Records;
+
+namespace RaftKv.Housekeeping;
+
+/// <summary>Decides whether the default history limit applies, and keeps the records that all members base this decision on.</summary>
+/// <remarks>
+/// The default applies to a cluster that was bootstrapped with Peers, and to a store that was small when it got a replicated object. Each fact has
+/// its own record, because earlier releases read and write these records while they share a cluster with this one.
+/// </remarks>
+internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, KeyValueStoreOptions options, Func<bool> isConfiguredInitialMember)
+{
+    /// <summary>
+    /// Marks a single member that was restored without history. Its configured ID then does not mean that the cluster predates Peers.
+    /// </summary>
+    public const string RestoredRecordName = "raftkv/restored";
+
+    /// <summary>A store of this size may keep its history on purpose.</summary>
+    public const long LargeStoreBytes = 64 * 1024 * 1024;
+
+    private const long DefaultBytesMax = 256 * 1024 * 1024;
+
+    // Marks a cluster that existed before Peers was configured. Such a cluster keeps its history.
+    private const string PredatesPeersRecordName = "raftkv/older-than-peers";
+
+    // Marks a store that was small when it got a replicated object or an integration. Their writes accumulate history that the user did not ask for.
+    private const string ObjectsLimitRecordName = "raftkv/bound-for-objects";
+
+    private readonly bool _usesPeers = options is { Peers: not null } or { PeerSource: not null };
+    private bool? _isRestored;
+
+    /// <summary>Whether the history is limited by age or by the number of revisions.</summary>
+    public bool HasAgeOrRevisionLimit => options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
+
+    /// <summary>The limit according to the options alone, or 0 for none. The records may change it.</summary>
+    public long ConfiguredLimit => options.HistoryBytesMax ?? (_usesPeers ? DefaultLimit : 0);
+
+    /// <summary>The default limit, which leaves half of the quota for live data.</summary>
+    public long DefaultLimit => options.StoreBytesMax > 0 ? Math.Min(DefaultBytesMax, options.StoreBytesMax / 2) : DefaultBytesMax;
+
+    /// <summary>Whether this member has written <see cref="PendingRecordCommand"/>.</summary>
+    public bool IsDecisionRecorded { get; set; }
+
+    /// <summary>The change that the leader should propose, so that the decision outlasts the current members. Null if none is due.</summary>
+    public ChangeRecordsCommand? PendingRecordCommand => !IsDecisionRecorded && PendingChange() is { } change ? new([change]) : null;
+
+    private bool UsesDefaultLimitForPeers => _usesPeers && options.HistoryBytesMax is null;
+
+    private bool HasNoRetention => options.HistoryBytesMax is null && !HasAgeOrRevisionLimit;
+
+    // Whether any member's ID was configured by hand. Earlier releases did not record that Peers bootstrapped a cluster, so after the initial members
+    // have left, the IDs are the only evidence. Peers generates IDs of twelve digits. An operator can choose such an ID too, so the IDs can prove
+    // only that a cluster predates Peers.
+    private bool HasManuallyAssignedId =>
+        node.Status.Raft.Configuration.Members().Any(static member => member.Value is < 100_000_000_000 or > 999_999_999_999);
+
+    private bool HasConfiguredMember => HasManuallyAssignedId || isConfiguredInitialMember();
+
+    /// <summary>Returns the limit, or 0 for none.</summary>
+    /// <exception cref="RaftKvException">The store cannot be read.</exception>
+    public long ReadLimit()
+    {
+        bool predatesPeers = UsesDefaultLimitForPeers
+            && ((HasConfiguredMember && !HasRecord(RestoredRecordName)) || HasRecord(PredatesPeersRecordName));
+        long limit = predatesPeers ? 0 : ConfiguredLimit;
+        return limit == 0 && HasNoRetention && HasRecord(ObjectsLimitRecordName) ? DefaultLimit : limit;
+    }
+
+    /// <summary>Whether the default limit applies. Nobody has asked for that history, so it is dropped before a write is rejected.</summary>
+    public bool CanDropHistoryForWrites()
+    {
+        try
+        {
+            return options.HistoryBytesMax is null && ReadLimit() > 0;
+        }
+        catch (RaftKvException)
+        {
+            // The member is stopping, or its store is being rebuilt. Requests report that.
+            return false;
+        }
+    }
+
+    /// <summary>Returns the record that enables the default limit, or null if a retention is configured or the store is large.</summary>
+    public RecordChange? CreateObjectsLimitRecord(long usedBytes) =>
+        HasNoRetention && usedBytes < LargeStoreBytes ? new RecordChange { Name = ObjectsLimitRecordName } : null;
+
+    private RecordChange? PendingChange()
+    {
+        if (_usesPeers)
+        {
+            return UsesDefaultLimitForPeers && HasConfiguredMember && IsRestored() == false
+                ? new RecordChange { Name = PredatesPeersRecordName }
+                : null;
+        }
+        // The cluster runs without Peers. Record that if the IDs do not show it, so that adding Peers later does not make it look like a new cluster.
+        if (!HasManuallyAssignedId)
+            return new RecordChange { Name = PredatesPeersRecordName };
+        return IsRestored() == true ? new RecordChange { Name = RestoredRecordName, IsDeletion = true } : null;
+    }
+
+    // Returns null while the store cannot be read.
+    private bool? IsRestored()
+    {
+        try
+        {
+            return _isRestored ??= HasRecord(RestoredRecordName);
+        }
+        catch (RaftKvException)
+        {
+            return null;
+        }
+    }
+
+    private bool HasRecord(string record) => reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.Bytes(record)))) is not null;
+}

@@ -1,0 +1,317 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.ExceptionServices;
+using System.Security.Cryptography;
+using RaftKv.Calls;
+using RaftKv.Housekeeping;
+using RaftKv.Node;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv;
+
+/// <summary>
+/// The node of a store, before and after it is opened. A request waits for the node to open, at most for the request timeout, and then fails with
+/// the reason why the node is not open.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The cancellation source has neither a timer nor a handle to release.")]
+internal sealed class LazyRaftNode : IRaftNode
+{
+    private readonly KeyValueStoreOptions _options;
+    private readonly KeyValueStateMachine _machine;
+    private readonly bool _opensOnDemand;
+    private readonly Lock _lock = new();
+    private readonly CancellationTokenSource _stopping = new();
+
+    // Waiting requests continue on the thread pool, not on the thread that opened the node.
+    private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // Completes with the open node, or with null if it was closed first. Continuations run inline, so that a fault is noticed even while the thread
+    // pool is blocked.
+    private readonly TaskCompletionSource<IRaftNode?> _openResult = new();
+    private volatile IRaftNode? _node;
+    private volatile RaftNodeStatus _status;
+    private Action<NodeId, ReadOnlyMemory<byte>>? _datagramReceiver;
+    private OperatorHandler? _operatorHandler;
+    private Task? _openAttempt;
+
+    /// <summary>Creates a node that is opened, together with its state machine, by <see cref="OpenAsync"/> or on demand.</summary>
+    public LazyRaftNode(KeyValueStoreOptions options, KeyValueStateMachine machine, bool opensOnDemand)
+    {
+        (_options, _machine, _opensOnDemand) = (options, machine, opensOnDemand);
+        _status = UnopenedStatus(options.NodeId, NotOpenError("The store is not open yet."));
+        Time = new ExceptionCatchingTimeProvider(options.ToNodeOptions().GetClock(), ReportTimerFailure);
+    }
+
+    /// <summary>Wraps a node that is already running.</summary>
+    public LazyRaftNode(KeyValueStoreOptions options, KeyValueStateMachine machine, IRaftNode running)
+    {
+        (_options, _machine, _node, Time, _openAttempt) = (options, machine, running, running.Time, Task.CompletedTask);
+        _status = UnopenedStatus(options.NodeId, ClosedError());
+        _opened.SetResult();
+    }
+
+    public bool IsOpen => _node is not null;
+
+    /// <summary>The store's revision when it was opened, before anything was written to it.</summary>
+    public long RevisionAtOpen { get; private set; }
+
+    /// <summary>Called when <see cref="OpenAsync"/> has opened the node, before waiting requests continue.</summary>
+    public Action? Opened { get; set; }
+
+    public TimeProvider Time { get; }
+
+    public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, FindOutage);
+
+    public RaftNodeStatus Status => _node?.Status ?? _status;
+
+    /// <summary>The concrete node, for operations that <see cref="IRaftNode"/> lacks. Null until it is open, and in a simulation.</summary>
+    public RaftNode? ConcreteNode => _node as RaftNode;
+
+    public NodeId? Leader => _node?.Leader;
+
+    bool IRaftNode.IsShortOfSpace => _node is { IsShortOfSpace: true };
+
+    public Task<RaftKvException?> Stopped => _node?.Stopped ?? WaitForStopAsync();
+
+    public ClusterMembers Members =>
+        _node?.Members ?? new ClusterMembers(() => _status.Raft, _ => throw _status.StopReason!);
+
+    /// <summary>Opens the node, unless it is open. A failed attempt changes nothing and can be repeated.</summary>
+    /// <param name="cancellationToken">Cancels opening.</param>
+    /// <exception cref="RaftKvException">It cannot be opened, or was closed.</exception>
+    public Task OpenAsync(CancellationToken cancellationToken)
+    {
+        lock (_lock)
+        {
+            if (_node is null && _openAttempt is not { IsCompleted: false })
+                _openAttempt = TryOpenAsync(cancellationToken);
+            return _openAttempt!;
+        }
+    }
+
+    /// <summary>Opens the node if it opens on demand. Completes when it is open, and fails if it is closed first.</summary>
+    public Task OpenOnDemandAsync()
+    {
+        lock (_lock)
+        {
+            if (_openAttempt is null && _opensOnDemand && !_stopping.IsCancellationRequested)
+            {
+                _openAttempt = TryOpenAsync(CancellationToken.None);
+                // Observe the exception, so that it is not reported as unobserved. Waiting requests get the failure from the status.
+                _ = _openAttempt.ContinueWith(
+                    static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+            }
+        }
+        return _opened.Task;
+    }
+
+    /// <summary>Waits until the member is open.</summary>
+    /// <exception cref="RaftKvException">It did not open within the request timeout, or was closed.</exception>
+    public async ValueTask WaitUntilOpenAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await OpenOnDemandAsync().WaitAsync(_options.RequestTimeout, Time, cancellationToken).InPlace();
+        }
+        catch (TimeoutException)
+        {
+            throw NotOpenError(_status.StopReason!.Message);
+        }
+    }
+
+    public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
+        _node is { } node ? node.ProposeAsync(payload, cancellationToken) : ProposeWhenOpenAsync(payload.ToArray(), cancellationToken);
+
+    public ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
+        _node is { } node ? node.CommitAsync(payload, cancellationToken) : new(ProposeAsync(payload, cancellationToken).AsTask());
+
+    public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
+        _node is { } node ? node.ReadBarrierAsync(cancellationToken) : ReadBarrierWhenOpenAsync(cancellationToken);
+
+    public void ContinueRead(Action continuation) => _node!.ContinueRead(continuation);
+
+    Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
+        _node!.WaitForStatusAsync(condition, cancellationToken);
+
+    public long DrawNumber() => _node?.DrawNumber() ?? BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
+
+    public async Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default)
+    {
+        await WaitUntilOpenAsync(cancellationToken).InPlace();
+        return await _node!.TransferLeadershipAsync(target, cancellationToken).InPlace();
+    }
+
+    public async Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default)
+    {
+        StoreCallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        return await deadline.WithDeadline(new ValueTask<NodeId>(_node!.WaitForLeaderAsync(cancellationToken)), WriteOutcome.NotApplied).InPlace();
+    }
+
+    public async Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default)
+    {
+        await Task.WhenAny(OpenOnDemandAsync()).WaitAsync(cancellationToken).InPlace();
+        return _node is { } node
+            ? await node.WaitForLeaderChangeAsync(known, cancellationToken).InPlace()
+            : new LeaderChange { Leader = null, Term = default, Reason = LeaderChangeReason.MemberStopped };
+    }
+
+    public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => _node?.SendDatagram(to, datagram);
+
+    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver)
+    {
+        _datagramReceiver = receiver;
+        _node?.ReceiveDatagrams(receiver);
+    }
+
+    public void ServeOperators(OperatorHandler handler)
+    {
+        _operatorHandler = handler;
+        _node?.ServeOperators(handler);
+    }
+
+    public async Task StopAsync(Func<ValueTask> closeMachine)
+    {
+        Task attempt;
+        lock (_lock)
+        {
+            _stopping.Cancel();
+            attempt = _openAttempt ?? Task.CompletedTask;
+        }
+        await Task.WhenAny(attempt).InPlace();
+        if (_node is { } node)
+        {
+            await node.StopAsync(closeMachine).InPlace();
+            return;
+        }
+        RaftKvException closed = ClosedError();
+        _status = UnopenedStatus(_options.NodeId, closed);
+        if (_opened.TrySetException(closed))
+            _ = _opened.Task.Exception;
+        _openResult.TrySetResult(null);
+        await closeMachine().InPlace();
+    }
+
+    private async Task TryOpenAsync(CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
+        try
+        {
+            RaftNode node = await StartAsync(linked.Token).InPlace();
+            node.ReceiveDatagrams(_datagramReceiver!);
+            RevisionAtOpen = _machine.Signal.Revision;
+            _node = node;
+            if (_operatorHandler is { } operatorHandler)
+                node.ServeOperators(operatorHandler);
+            Opened?.Invoke();
+            _openResult.TrySetResult(node);
+            _opened.TrySetResult();
+        }
+        catch (RaftKvException failure)
+        {
+            _status = UnopenedStatus(_options.NodeId, NotOpenError(failure.Message));
+            throw;
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            throw ClosedError();
+        }
+    }
+
+    private async Task<RaftNode> StartAsync(CancellationToken cancellationToken)
+    {
+        RaftNode? node = null;
+        try
+        {
+            node = await RaftNode.StartAsync(
+                _options.ToNodeOptions(),
+                directory =>
+                {
+                    _machine.Open(directory);
+                    return _machine;
+                },
+                cancellationToken).InPlace();
+            await StoreStartup.CompleteAsync(node, _machine, _options, cancellationToken).InPlace();
+            return node;
+        }
+        catch
+        {
+            if (node is not null)
+                await node.DisposeAsync().InPlace();
+            _machine.Dispose();
+            throw;
+        }
+    }
+
+    private async Task<RaftKvException?> WaitForStopAsync() => await _openResult.Task.InPlace() is { } node ? await node.Stopped.InPlace() : null;
+
+    // Rethrows the exception on one of the node's own timers, which stops the member with that reason.
+    private void ReportTimerFailure(Exception unexpected)
+    {
+        if (_node is { } node)
+            _ = node.Time.CreateTimer(_ => ExceptionDispatchInfo.Throw(unexpected), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        else
+            StoreLog.TimerFailed(StoreLog.Of(_options), unexpected);
+    }
+
+    private async ValueTask<CommandResult> ProposeWhenOpenAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
+    {
+        StoreCallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        return await deadline.ProposeAsync(_node!, payload, cancellationToken).InPlace();
+    }
+
+    private async ValueTask ReadBarrierWhenOpenAsync(CancellationToken cancellationToken)
+    {
+        StoreCallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        await deadline.WithDeadline(_node!.ReadBarrierAsync(cancellationToken)).InPlace();
+    }
+
+    private async ValueTask<StoreCallDeadline> BeginCallAsync(CancellationToken cancellationToken)
+    {
+        StoreCallDeadline deadline = CallTimeout.StartDeadline();
+        await WaitUntilOpenAsync(cancellationToken).InPlace();
+        return deadline;
+    }
+
+    private RaftKvException? FindOutage() => Leader is not null
+        ? null
+        : new RaftKvException($"No leader was known before the deadline. {ConcreteNode?.ExplainNoLeader()}".TrimEnd(), WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.NoLeader,
+        };
+
+    private static RaftKvException ClosedError() =>
+        new("The store was closed before it was opened.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
+
+    private static RaftKvException NotOpenError(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.NotOpen };
+
+    private static RaftNodeStatus UnopenedStatus(NodeId self, RaftKvException reason) => new()
+    {
+        NodeId = self,
+        Raft = new RaftStatus
+        {
+            Self = self,
+            Role = Role.Follower,
+            Term = default,
+            VotedFor = NodeId.None,
+            Leader = NodeId.None,
+            Commit = default,
+            Applied = default,
+            Last = default,
+            Durable = default,
+            Base = default,
+            Configuration = Configuration.Empty,
+            ConfigurationIndex = default,
+            Formats = default,
+            Peers = [],
+            UncommittedBytes = 0,
+            RefusedMessages = 0,
+            IsQuiesced = false,
+            Fault = null,
+        },
+        Applied = default,
+        PendingProposals = 0,
+        PendingReads = 0,
+        StopReason = reason,
+    };
+}

@@ -1,0 +1,29 @@
+using RaftKv.Commands;
+
+namespace RaftKv.Leases;
+
+/// <summary>
+/// Lets every member keep the cluster's clock running between two log entries, so that a new leader loses no time. The estimate is the last
+/// replicated reading plus the time measured here since, so it is never ahead. Not thread-safe: the lease manager's lock guards it.
+/// </summary>
+internal sealed class ClusterClockEstimator
+{
+    private long _readingLogIndex = -1;
+
+    /// <summary>The cluster's clock minus this process's <see cref="LocalLeaseClock"/>.</summary>
+    public ClusterTime Offset { get; private set; }
+
+    /// <summary>Records a time that the cluster's clock has reached.</summary>
+    /// <param name="index">The log entry of the reading that the time was counted from.</param>
+    /// <param name="clusterTime">The time.</param>
+    /// <param name="now">The local time.</param>
+    public void Observe(long index, ClusterTime clusterTime, ClusterTime now)
+    {
+        ClusterTime offset = clusterTime - now;
+        // A newer reading replaces the estimate even if it is behind, because the leader has based deadlines on that reading.
+        if (index > _readingLogIndex)
+            (_readingLogIndex, Offset) = (index, offset);
+        else if (index == _readingLogIndex)
+            Offset = new ClusterTime(Math.Max(Offset.UptimeMillis, offset.UptimeMillis), Math.Max(Offset.TotalMillis, offset.TotalMillis));
+    }
+}

@@ -1,0 +1,37 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Transactions;
+
+namespace RaftKv.Leases;
+
+/// <summary>Runs a member's puts and transactions that have a <see cref="PutOptions.TimeToLive"/>. The log sees only leases.</summary>
+internal sealed class ExpiringWriteRunner(StoreRequestValidator rules, StoreProposer proposer, SharedLeasePool leases)
+{
+    public async ValueTask<T> RunAsync<T>(Operation operation, CancellationToken cancellationToken)
+        where T : OperationResult
+    {
+        rules.Check(operation);
+        // Copy the operation. The caller may reuse its buffers after the call returns, and may send the same transaction again.
+        ReadOnlyMemory<byte> encoded = CommandCodec.Write(new OperationCommand(operation));
+        rules.CheckSize(encoded.Length);
+        Operation copy = ((OperationCommand)StoreProposer.Decode(encoded)).Operation;
+        (PutOperation Given, PutOperation Sent)[] puts =
+            [.. EnumeratePuts(operation).Zip(EnumeratePuts(copy)).Where(static put => put.First.HasTimeToLive)];
+        return await leases.WriteAsync(
+            Array.ConvertAll(puts, static put => ExpiringPut.Of(put.Sent.Key.Span, put.Given.TimeToLive!.Value)),
+            leaseIds =>
+            {
+                for (int i = 0; i < leaseIds.Length; i++)
+                    puts[i].Sent.Lease = leaseIds[i];
+                return proposer.RunAsync<T>(copy, cancellationToken);
+            },
+            cancellationToken).InPlace();
+    }
+
+    private static IEnumerable<PutOperation> EnumeratePuts(Operation operation) => operation switch
+    {
+        PutOperation put => [put],
+        TransactionOperation { Transaction: var nested } => nested.Success.Concat(nested.Failure).SelectMany(EnumeratePuts),
+        _ => [],
+    };
+}

@@ -1,0 +1,299 @@
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Raft;
+
+namespace RaftKv.Leases;
+
+/// <summary>
+/// The leases and the cluster's clock during one leader's term. It decides what goes into the log; <see cref="LeaseManager"/> does the I/O. Not
+/// thread-safe: the lease manager's lock guards it.
+/// </summary>
+internal sealed class LeaderLeaseTracker
+{
+    // How often the clock is logged while a deadline depends on it. A crash of all members loses at most this much running time.
+    private const long ClockLogIntervalMillis = 5000;
+
+    // The most leases that one log entry expires. Their keys are deleted in one batch, which delays later commands.
+    private const int ExpiriesPerEntryMax = 1000;
+
+    // How many passes a new leader waits for the wall clocks of voters that do not respond.
+    private const int PollTicksMax = 3;
+
+    // A shorter downtime is ignored, because rounding and latency can cause it.
+    private const long DowntimeMillisMin = 50;
+
+    private readonly LocalLeaseClock _time;
+    private readonly LeaseTable _table = new();
+    private readonly UnusedLeaseTracker _unusedLeases;
+    private readonly VoterWallClockTracker _wallClocks;
+    private readonly List<LeaseCall> _unloggedRenewals = [];
+
+    // The cluster's clock minus the local time. It is fixed once this term has logged the clock.
+    private ClusterTime _clusterClockOffset;
+    private bool _hasLoggedClock;
+    private long _clockLoggedAt;
+
+    private long _downtimeMillis;
+    private int _pollTicksLeft;
+    private bool _awaitsQuorum;
+    private long? _sweepCutoffTime;
+    private LeaseLogBatch? _batchInFlight;
+    private bool _hasLoggingFailed;
+    private bool _isStopping;
+
+    /// <param name="time">The local time.</param>
+    /// <param name="leases">The stored leases.</param>
+    /// <param name="lastReading">The last replicated reading of the clock.</param>
+    /// <param name="offset">The cluster's clock minus the local time.</param>
+    /// <param name="hasClusterClock">Whether the format with the cluster's clock is active.</param>
+    public LeaderLeaseTracker(LocalLeaseClock time, List<LeaseChange> leases, ClockReading lastReading, ClusterTime offset, bool hasClusterClock)
+    {
+        (_time, _clusterClockOffset, _clockLoggedAt) = (time, offset, lastReading.Time.TotalMillis - offset.TotalMillis);
+        _wallClocks = new VoterWallClockTracker(lastReading, offset.TotalMillis);
+        if (hasClusterClock)
+            _table.EnableClusterClock();
+        _unusedLeases = new UnusedLeaseTracker(_table);
+        Apply(leases, isInherited: true);
+        _awaitsQuorum = leases.Exists(static lease => TtlLeaseIdRange.Contains(lease.Id) && lease.Record?.Deadline is not null);
+        (_pollTicksLeft, IsSweepComplete) = _awaitsQuorum ? (PollTicksMax, false) : (0, true);
+    }
+
+    /// <summary>Whether the keys that expired before this term or the last sweep are deleted, or deleting them has failed.</summary>
+    public bool IsSweepComplete { get; private set; }
+
+    /// <summary>Whether this leader must poll the voters, to send them the cluster's clock and to sample their wall clocks.</summary>
+    public bool NeedsPolling => _table is { HasClusterClock: true, Count: > 0 };
+
+    /// <summary>Whether no wall clock has been sampled since polling began.</summary>
+    public bool HasNoWallClockSamples => _wallClocks.SampleCount == 0;
+
+    public ClusterTime ClusterTime => _time.Now() + _clusterClockOffset;
+
+    /// <summary>
+    /// Whether there is something to log. A term's first entry waits until a quorum has reported its wall clocks, because the entry overwrites the
+    /// stored readings from which downtime is computed.
+    /// </summary>
+    public bool HasChangesToLog =>
+        !_awaitsQuorum && _time.Now() is var now && (_unloggedRenewals.Count > 0 || _table.IsDue(now) || IsClockLogDue(now));
+
+    public void Apply(IReadOnlyList<LeaseChange> changes, bool isInherited = false)
+    {
+        ClusterTime now = _time.Now();
+        foreach (LeaseChange change in changes)
+        {
+            _table.Apply(change, now, now + _clusterClockOffset, isInherited);
+            _unusedLeases.Add(change.Id);
+        }
+    }
+
+    /// <summary>Notes that leases have lost a key.</summary>
+    public void OnKeysDetached(IReadOnlyCollection<long> leases)
+    {
+        foreach (long id in leases)
+            _unusedLeases.Add(id);
+    }
+
+    /// <summary>Notes that the format with the cluster's clock is active.</summary>
+    public void EnableClusterClock()
+    {
+        if (!_table.HasClusterClock)
+            _table.EnableClusterClock();
+    }
+
+    public void Tick()
+    {
+        if (!NeedsPolling)
+            _wallClocks.Clear();
+        _pollTicksLeft = Math.Max(0, _pollTicksLeft - 1);
+        _awaitsQuorum &= _pollTicksLeft > 0;
+    }
+
+    /// <summary>Records a member's wall clock, and counts the downtime that a quorum now agrees on.</summary>
+    public void AddWallClock(NodeId member, long wallMillis, long requestedAt, NodeId[] voters)
+    {
+        _wallClocks.Add(member, wallMillis, requestedAt, _time.Now().TotalMillis, voters);
+        _awaitsQuorum &= !_wallClocks.HasQuorum;
+        _pollTicksLeft = _wallClocks.IsDowntimeFinal ? 0 : _pollTicksLeft;
+        long extraDowntime = _wallClocks.Downtime - _downtimeMillis;
+        if (extraDowntime < DowntimeMillisMin)
+            return;
+        _downtimeMillis += extraDowntime;
+        // Advance the clock by the downtime only if this term has logged no deadlines, because those would be shortened too. Otherwise shorten only
+        // the inherited deadlines, and log them again.
+        if (!_hasLoggedClock)
+            (_clusterClockOffset, _clockLoggedAt) = (_clusterClockOffset + new ClusterTime(0, extraDowntime), _clockLoggedAt - extraDowntime);
+        foreach (LeaseEntry entry in _table.Entries.Where(static entry => entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }))
+        {
+            entry.ShortenDeadline(entry.Deadline - extraDowntime);
+            entry.NeedsLogging |= _hasLoggedClock;
+            _table.Schedule(entry);
+        }
+    }
+
+    /// <summary>Starts another sweep if keys are overdue, as after a pause of this process. A store that cannot write starts none.</summary>
+    public void BeginSweep()
+    {
+        long now = _time.Now().TotalMillis;
+        if (IsSweepComplete && !_hasLoggingFailed && (_batchInFlight?.ExpiringLeases.Count > 0 || _table.HasExpiringKeysDue(now)))
+            (IsSweepComplete, _sweepCutoffTime) = (false, now);
+    }
+
+    /// <summary>Returns true once, when <see cref="IsSweepComplete"/> becomes true.</summary>
+    public bool TryCompleteSweep()
+    {
+        if (IsSweepComplete || _pollTicksLeft > 0 || _batchInFlight is not null)
+            return false;
+        _sweepCutoffTime ??= _time.Now().TotalMillis;
+        return IsSweepComplete = !_table.HasExpiringKeysDue(_sweepCutoffTime.Value);
+    }
+
+    /// <summary>Whether a request must wait, because its lease may be about to expire. A renewal must not revive keys after downtime.</summary>
+    public bool MustWait(long id) => id == TtlLeaseIdRange.First
+        ? !IsSweepComplete
+        : _table.Find(id) is { } entry
+            && (entry.IsExpiring || (!IsSweepComplete && entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }));
+
+    /// <summary>Renews a lease. Returns false if the renewal needs a log entry; the call is then part of a later batch.</summary>
+    public bool TryRenew(LeaseCall call)
+    {
+        if (_table.Find(call.Id) is not { } entry)
+            return true;
+        entry.Renew(_time.Now().MillisForLease(entry.Id));
+        if (entry.LoggedDeadline == LeaseEntry.NoDeadline ? CanRenewUnlogged(entry) : entry.Deadline <= entry.LoggedDeadline)
+            return true;
+        _unloggedRenewals.Add(call);
+        return false;
+    }
+
+    public LeaderLeaseResponse CreateResponse(long id) => _table.Find(id) is { } entry
+        ? new LeaderLeaseResponse(LeaseOutcome.Alive, entry.TimeToLive, Math.Max(0, entry.Deadline - _time.Now().MillisForLease(id)))
+        : new LeaderLeaseResponse(LeaseOutcome.NotFound, 0, 0);
+
+    /// <summary>
+    /// Schedules logging of the clock, and of a deadline for each lease that has none in the log, because this member is about to stop.
+    /// </summary>
+    public void PrepareStop()
+    {
+        if (_isStopping)
+            return;
+        (_isStopping, _clockLoggedAt) = (true, _time.Now().TotalMillis - ClockLogIntervalMillis);
+        foreach (LeaseEntry entry in _table.Entries.Where(static entry => entry.LoggedDeadline == LeaseEntry.NoDeadline))
+        {
+            entry.NeedsLogging = true;
+            _table.Schedule(entry);
+        }
+    }
+
+    /// <summary>Ends the term. Returns the renewals that were not logged, and the leases whose deadlines the log may lack.</summary>
+    public (List<LeaseCall> Unlogged, LeaseEntry[] Held) EndTerm() =>
+        (_unloggedRenewals, [.. _table.Entries.Where(entry => entry.LoggedDeadline == LeaseEntry.NoDeadline || entry.NeedsLogging || _isStopping)]);
+
+    /// <summary>Applies the previous leader's remaining times, as of a local time. They are final unless this leader has renewed the lease.</summary>
+    public void ApplyHandover(List<LeaseRemainingTime> readings, ClusterTime receivedAt)
+    {
+        foreach (LeaseRemainingTime reading in readings)
+        {
+            if (_table.Find(reading.Id) is { IsInherited: true } entry && entry.GrantIndex == reading.GrantIndex)
+            {
+                entry.ShortenDeadline(receivedAt.MillisForLease(entry.Id) + reading.RemainingMillis);
+                _table.Schedule(entry);
+            }
+        }
+    }
+
+    /// <summary>Collects the next log entry. <see cref="CompleteBatch"/> must follow before the next call.</summary>
+    public LeaseLogBatch CollectBatch(int readingsMax)
+    {
+        ClusterTime now = _time.Now();
+        LeaseLogBatch batch = new();
+        while (batch.WaitingRenewals.Count < _unloggedRenewals.Count && batch.Readings.Count < readingsMax)
+        {
+            LeaseCall call = _unloggedRenewals[batch.WaitingRenewals.Count];
+            batch.WaitingRenewals.Add(call);
+            if (_table.Find(call.Id) is { } entry && !batch.LoggedDeadlines.ContainsKey(entry))
+            {
+                AddDeadlineToBatch(batch, entry, now.MillisForLease(entry.Id), omitsDeadline: CanRenewUnlogged(entry)
+                    && (entry.IsRenewedOften || !_table.HasClusterClock));
+            }
+        }
+        _unloggedRenewals.RemoveRange(0, batch.WaitingRenewals.Count);
+        while (batch.Readings.Count < readingsMax && batch.ExpiringLeases.Count < ExpiriesPerEntryMax && _table.TakeDue(now) is { } due)
+        {
+            if (!batch.LoggedDeadlines.ContainsKey(due))
+                AddDueLeaseToBatch(batch, due, now.MillisForLease(due.Id));
+        }
+        if (_table.HasClusterClock && (batch.Readings.Count > 0 || IsClockLogDue(now)))
+        {
+            batch.Clock = new ClockReading(now + _clusterClockOffset, _wallClocks.TakeReadings(now.TotalMillis));
+            (_hasLoggedClock, _clockLoggedAt) = (true, now.TotalMillis);
+            // Remove unused leases along with a clock reading. The clock is logged regularly as long as any lease of expiring keys exists.
+            while (batch.Readings.Count + batch.UnusedLeaseRemovals.Count < readingsMax && _unusedLeases.TakeIdle(now.TotalMillis) is { } idle)
+                batch.UnusedLeaseRemovals.Add(new LeaseRemainingTime(idle.Id, idle.GrantIndex, LeaseRemainingTime.UnusedLeaseMarker));
+        }
+        _batchInFlight = batch;
+        return batch;
+    }
+
+    /// <summary>
+    /// Handles the result of a batch. A batch that is not confirmed may still be applied, so its leases are retried at a later pass.
+    /// </summary>
+    public void CompleteBatch(LeaseLogBatch batch, bool isApplied)
+    {
+        ClusterTime now = _time.Now();
+        (_batchInFlight, _hasLoggingFailed) = (null, !isApplied);
+        // If the log write failed, stop delaying requests: a store that cannot write must still serve reads.
+        IsSweepComplete |= !isApplied;
+        if (!isApplied)
+            batch.UnusedLeaseRemovals.ForEach(reading => _unusedLeases.Add(reading.Id));
+        foreach (LeaseEntry entry in batch.ExpiringLeases.Where(entry => _table.Find(entry.Id) == entry))
+            _table.Schedule(entry, notBefore: now.MillisForLease(entry.Id) + LocalLeaseClock.TickMillis);
+        foreach ((LeaseEntry entry, long loggedDeadline) in batch.LoggedDeadlines)
+        {
+            if (_table.Find(entry.Id) != entry)
+                continue;
+            if (isApplied)
+                _table.SetLoggedDeadline(entry, loggedDeadline);
+            entry.NeedsLogging |= !isApplied || (_isStopping && loggedDeadline == LeaseEntry.NoDeadline);
+            _table.Schedule(entry, notBefore: isApplied ? long.MinValue : now.MillisForLease(entry.Id) + LocalLeaseClock.TickMillis);
+        }
+    }
+
+    // Whether a lease may be renewed without a logged deadline. A lease of expiring keys may not, because downtime is subtracted from its deadline.
+    private bool CanRenewUnlogged(LeaseEntry entry) => !_isStopping && !(entry.ExpiresDuringDowntime && _table.HasClusterClock);
+
+    private bool IsClockLogDue(ClusterTime now) =>
+        _table is { HasClusterClock: true, LoggedDeadlineCount: > 0 }
+            && (now.TotalMillis - _clockLoggedAt >= ClockLogIntervalMillis || _wallClocks.HasUnloggedChange);
+
+    private void AddDueLeaseToBatch(LeaseLogBatch batch, LeaseEntry entry, long now)
+    {
+        if (entry.Deadline > now)
+        {
+            if (entry.NextActionAt(_table.HasClusterClock) <= now)
+                AddDeadlineToBatch(batch, entry, now, omitsDeadline: false);
+            else
+                _table.Schedule(entry);
+        }
+        else if (_time.MayExpire || entry.ExpiresDuringDowntime)
+        {
+            entry.IsExpiring = true;
+            batch.ExpiringLeases.Add(entry);
+            batch.Readings.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, 0));
+        }
+        else
+        {
+            _table.Schedule(entry, notBefore: now + LocalLeaseClock.TickMillis);
+        }
+    }
+
+    private void AddDeadlineToBatch(LeaseLogBatch batch, LeaseEntry entry, long now, bool omitsDeadline)
+    {
+        long deadline = Math.Max(now + 1, entry.Deadline + (_table.HasClusterClock && !entry.IsInherited ? entry.SlackMillis : 0));
+        long loggedDeadline = omitsDeadline ? LeaseEntry.NoDeadline : deadline;
+        batch.Readings.Add(new LeaseRemainingTime(entry.Id, entry.GrantIndex, omitsDeadline ? LeaseRemainingTime.NoDeadline : deadline - now));
+        batch.LoggedDeadlines.Add(entry, loggedDeadline);
+        entry.MarkLogged(now);
+        // Until the write is confirmed, the log may have the old or the new deadline, so assume the earlier one.
+        _table.SetLoggedDeadline(entry, Math.Min(entry.LoggedDeadline, loggedDeadline));
+    }
+}

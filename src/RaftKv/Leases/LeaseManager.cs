@@ -1,0 +1,400 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Node.Telemetry;
+using RaftKv.Raft;
+
+namespace RaftKv.Leases;
+
+/// <summary>
+/// Renews and expires leases while this member is the leader, and follows the cluster's clock while it is not. <see cref="LeaderLeaseTracker"/>
+/// decides what is logged.
+/// </summary>
+/// <remarks>
+/// The lease manager starts only after an entry of its own term is applied, because it then knows all earlier grants. It acknowledges a renewal after
+/// a quorum has confirmed its leadership, so the next leader starts to count later. Its log entries take effect only in its own term. One is in
+/// flight at a time, so that they stay in order.
+/// </remarks>
+internal sealed class LeaseManager
+{
+    // Leaves room in a command for the clock.
+    private const int CommandOverheadBytes = 256;
+
+    private readonly IRaftNode _node;
+    private readonly KeyValueStateMachine _machine;
+    private readonly StoreReader _reader;
+    private readonly StoreProposer _proposer;
+    private readonly int _readingsMax;
+    private readonly Lock _lock = new();
+    private readonly LocalLeaseClock _time;
+    private readonly ClusterClockEstimator _clockEstimator = new();
+
+    // The term in which this member leads, or null. The leases are null until they are loaded; updates that arrive earlier are buffered.
+    private Term? _term;
+    private LeaderLeaseTracker? _leases;
+    private List<Action<LeaderLeaseTracker>> _bufferedUpdates = [];
+    private LeaseDeadlineHandover? _handover;
+    private TaskCompletionSource? _stopped;
+
+    // Requests that wait for the leases to be loaded, or for the result of an expiry.
+    private List<LeaseCall> _waitingCalls = [];
+    private List<LeaseCall> _unconfirmedCalls = [];
+    private bool _isConfirming;
+    private bool _isProposalInFlight;
+
+    public LeaseManager(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseTime)
+    {
+        (_node, _machine, _reader, _proposer) = (node, machine, reader, proposer);
+        // At most 200 KB, so that other commands do not wait long.
+        _readingsMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseRemainingTime.BytesMax, 1, 8000);
+        _time = new LocalLeaseClock(
+            customLeaseTime ?? node.Time, customLeaseTime is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
+    }
+
+    /// <summary>How many leases this member has expired.</summary>
+    public long ExpiredCount { get; private set; }
+
+    /// <summary>A bug that has stopped the lease manager, or null.</summary>
+    public Exception? Fault { get; private set; }
+
+    /// <summary>Whether a log entry of the lease manager is in flight.</summary>
+    public bool IsProposalInFlight => Volatile.Read(ref _isProposalInFlight);
+
+    private bool HasClusterClock => _node.Status.ActiveFormat.Machine >= MachineFormat.Sixth;
+
+    private NodeId[] Voters => [.. _node.Status.Raft.Configuration.Voters];
+
+    /// <summary>Accepts a request if this member is the leader.</summary>
+    public bool TryAccept(LeaseCall call)
+    {
+        // Start a new term before accepting the call, because starting a term ends all waiting calls.
+        if (IsTermNew())
+            StartDueWork();
+        lock (_lock)
+        {
+            if (LeadingTerm() is not { } term)
+                return false;
+            if (call.Id == TtlLeaseIdRange.First)
+                _leases?.BeginSweep();
+            if (_leases is null || _term != term)
+                _waitingCalls.Add(call);
+            else
+                Handle(call, _leases);
+        }
+        StartDueWork();
+        return true;
+    }
+
+    /// <summary>Does the periodic work: notices leader changes, polls the clocks and expires leases.</summary>
+    public void Tick()
+    {
+        lock (_lock)
+        {
+            _time.Tick();
+            ObserveClock();
+            _leases?.Tick();
+        }
+        StartDueWork(isTick: true);
+    }
+
+    /// <summary>Handles the changes of a batch that the state machine has applied, before its results are returned.</summary>
+    public void OnLeasesChanged(IReadOnlyList<LeaseChange> changes)
+    {
+        lock (_lock)
+        {
+            ObserveClock();
+            if (_leases is not null)
+                _leases.Apply(changes);
+            else if (_term is not null)
+                _bufferedUpdates.Add(leases => leases.Apply(changes));
+        }
+    }
+
+    /// <summary>Notes that leases have lost a key. Does nothing before the leases are loaded, because loading checks each lease.</summary>
+    public void OnKeysDetached(IReadOnlyCollection<long> leases)
+    {
+        lock (_lock)
+            _leases?.OnKeysDetached(leases);
+    }
+
+    /// <summary>Handles a message from another member.</summary>
+    public void Receive(NodeId from, LeaseClockMessage message)
+    {
+        if (message is LeaseClockMessage.WallClockRequest poll)
+        {
+            lock (_lock)
+                _clockEstimator.Observe(poll.Index, poll.Clock, _time.Now());
+            _node.SendDatagram(from, new LeaseClockMessage.WallClockResponse(poll.Term, poll.RequestedAt, _time.WallMillis).Encode());
+            return;
+        }
+        if (IsTermNew())
+            StartDueWork();
+        lock (_lock)
+        {
+            ClusterTime now = _time.Now();
+            if (message.Term != _term?.Value)
+                return;
+            if (message is LeaseClockMessage.WallClockResponse wall)
+                _leases?.AddWallClock(from, wall.Millis, wall.RequestedAt, Voters);
+            else if (_leases is not null)
+                _leases.ApplyHandover(((LeaseClockMessage.DeadlineHandover)message).Readings, now);
+            else
+                _bufferedUpdates.Add(leases => leases.ApplyHandover(((LeaseClockMessage.DeadlineHandover)message).Readings, now));
+        }
+        StartDueWork();
+    }
+
+    /// <summary>Prepares a stop. Completes when the log or the next leader has the times that only this member knows.</summary>
+    public Task StopAsync()
+    {
+        Task stopped;
+        lock (_lock)
+        {
+            stopped = (_stopped ??= new TaskCompletionSource()).Task;
+            _leases?.PrepareStop();
+        }
+        StartDueWork();
+        return stopped;
+    }
+
+    /// <summary>Whether a quorum confirms the current leader before the request timeout.</summary>
+    public async Task<bool> ConfirmLeaderAsync()
+    {
+        TraceSuppressor.Suppress();
+        try
+        {
+            await _node.ReadBarrierAsync().InPlace();
+            return true;
+        }
+        catch (RaftKvException)
+        {
+            return false;       // The requests are repeated until their deadline.
+        }
+    }
+
+    private Term? LeadingTerm() => _node.Status.LeadingTerm;
+
+    private bool IsTermNew()
+    {
+        lock (_lock)
+            return LeadingTerm() != _term;
+    }
+
+    private ClusterClockRecord ObserveClock()
+    {
+        ClusterClockRecord record = _machine.Clock;
+        if (_machine.IsOpen)
+            _clockEstimator.Observe(record.Index, record.Reading.Time, _time.Now());
+        return record;
+    }
+
+    // Starts the work that is due and not yet in flight. It never waits.
+    private void StartDueWork(bool isTick = false)
+    {
+        List<LeaseCall>? abortedCalls = null;
+        List<(NodeId To, LeaseClockMessage Message)>? messages = null;
+        Term? newTerm = null;
+        (bool shouldConfirm, bool shouldPropose) = (false, false);
+        TaskCompletionSource? stopped;
+        lock (_lock)
+        {
+            Term? leadingTerm = LeadingTerm();
+            if (leadingTerm != _term)
+            {
+                abortedCalls = EndTerm();
+                _term = newTerm = leadingTerm;
+            }
+            if (_handover is { } handover && (isTick || !handover.HasBegun))
+                messages = ContinueHandover(handover);
+            if (_leases is { } leases)
+            {
+                if (HasClusterClock)
+                    leases.EnableClusterClock();
+                if (leases.NeedsPolling && (isTick || leases.HasNoWallClockSamples))
+                    messages = CreateWallClockRequests(leases);
+                if (leases.TryCompleteSweep())
+                    HandleWaitingCalls(leases);
+                shouldConfirm = !_isConfirming && _unconfirmedCalls.Count > 0;
+                shouldPropose = !_isProposalInFlight && leases.HasChangesToLog;
+                _isConfirming |= shouldConfirm;
+                _isProposalInFlight |= shouldPropose;
+            }
+            stopped = !_isProposalInFlight && _handover is null or { IsSentOnce: true } ? _stopped : null;
+        }
+        abortedCalls?.ForEach(static call => call.Complete(default));
+        messages?.ForEach(outgoing => _node.SendDatagram(outgoing.To, outgoing.Message.Encode()));
+        if (newTerm is { } term)
+            ObserveFault(LoadAsync(term));
+        if (shouldConfirm)
+            ObserveFault(ConfirmCallsAsync());
+        if (shouldPropose)
+            ObserveFault(ProposeBatchesAsync());
+        stopped?.TrySetResult();
+    }
+
+    private void ObserveFault(Task work) => work.ContinueWith(
+        task => Fault = task.Exception!.GetBaseException(),
+        default,
+        TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously,
+        TaskScheduler.Default);
+
+    // Returns the waiting requests, which must be sent again to the next leader.
+    private List<LeaseCall> EndTerm()
+    {
+        (List<LeaseCall> unlogged, LeaseEntry[] toHandOver) = _leases?.EndTerm() ?? ([], []);
+        List<LeaseCall> abortedCalls = [.. _waitingCalls, .. _unconfirmedCalls, .. unlogged];
+        _handover = toHandOver.Length > 0 ? new LeaseDeadlineHandover(_term!.Value, toHandOver) : null;
+        (_leases, _bufferedUpdates, _waitingCalls, _unconfirmedCalls) = (null, [], [], []);
+        return abortedCalls;
+    }
+
+    private List<(NodeId, LeaseClockMessage)>? ContinueHandover(LeaseDeadlineHandover handover)
+    {
+        RaftNodeStatus status = _node.Status;
+        if (handover.IsDone || status.StopReason is not null || status.Raft.Term.Value > handover.NextTerm)
+            _handover = null;
+        else if (status.Raft.Term.Value == handover.NextTerm && status.Raft.Leader is var leader && leader != NodeId.None)
+            return handover.NextDatagrams(_time.Now()).ConvertAll(message => (leader, message));
+        return null;
+    }
+
+    private List<(NodeId, LeaseClockMessage)> CreateWallClockRequests(LeaderLeaseTracker leases)
+    {
+        (NodeId self, NodeId[] voters, long now) = (_node.Status.NodeId, Voters, _time.Now().TotalMillis);
+        leases.AddWallClock(self, _time.WallMillis, now, voters);
+        LeaseClockMessage poll = new LeaseClockMessage.WallClockRequest(_term!.Value.Value, now, _machine.Clock.Index, leases.ClusterTime);
+        return [.. voters.Where(voter => voter != self).Select(voter => (voter, poll))];
+    }
+
+    private async Task LoadAsync(Term term)
+    {
+        TraceSuppressor.Suppress();
+        try
+        {
+            // The barrier completes only after the leader has committed an entry of its term, so all earlier grants are then visible.
+            await _reader.BarrierAsync(CancellationToken.None).InPlace();
+            List<LeaseChange> stored = _reader.Read(LeaseRecord.ReadAll);
+            lock (_lock)
+            {
+                if (_term != term || _leases is not null)
+                    return;
+                ClusterClockRecord lastClockRecord = ObserveClock();
+                LeaderLeaseTracker leases = new(_time, stored, lastClockRecord.Reading, _clockEstimator.Offset, HasClusterClock);
+                _bufferedUpdates.ForEach(apply => apply(leases));
+                (_leases, _bufferedUpdates) = (leases, []);
+                HandleWaitingCalls(leases);
+            }
+        }
+        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
+        {
+            // The next pass tries again, if this member still leads.
+            lock (_lock)
+                _term = _term == term && _leases is null ? null : _term;
+            return;
+        }
+        StartDueWork();
+    }
+
+    private void HandleWaitingCalls(LeaderLeaseTracker leases)
+    {
+        List<LeaseCall> waiting = _waitingCalls;
+        _waitingCalls = [];
+        foreach (LeaseCall call in waiting)
+        {
+            if (!call.IsFinished)
+                Handle(call, leases);
+        }
+    }
+
+    // A renewal restarts the time to live now, although it is acknowledged only after a quorum has confirmed the leadership.
+    private void Handle(LeaseCall call, LeaderLeaseTracker leases)
+    {
+        if (leases.MustWait(call.Id))
+            _waitingCalls.Add(call);
+        else if (!call.IsKeepAlive || leases.TryRenew(call))
+            _unconfirmedCalls.Add(call);
+    }
+
+    private async Task ConfirmCallsAsync()
+    {
+        TraceSuppressor.Suppress();
+        while (true)
+        {
+            List<LeaseCall> calls;
+            Term? term;
+            lock (_lock)
+            {
+                (calls, _unconfirmedCalls, term) = (_unconfirmedCalls, [], _term);
+                if (calls.Count == 0)
+                {
+                    _isConfirming = false;
+                    return;
+                }
+            }
+            bool isConfirmed = await ConfirmLeaderAsync().InPlace();
+            Respond(calls, isConfirmed ? term : null);
+        }
+    }
+
+    // A read barrier also succeeds under another leader, so it confirms the calls only if this member still leads in the same term.
+    private void Respond(List<LeaseCall> calls, Term? term)
+    {
+        LeaderLeaseResponse[] responses = new LeaderLeaseResponse[calls.Count];
+        lock (_lock)
+        {
+            LeaderLeaseTracker? leases = term is not null && term == _term && term == LeadingTerm() ? _leases : null;
+            for (int i = 0; i < responses.Length && leases is not null; i++)
+                responses[i] = leases.CreateResponse(calls[i].Id);
+        }
+        for (int i = 0; i < responses.Length; i++)
+            calls[i].Complete(responses[i]);
+    }
+
+    private async Task ProposeBatchesAsync()
+    {
+        while (NextBatch() is (var term, var leases, var batch))
+        {
+            bool isApplied = await TryProposeBatchAsync(term, batch).InPlace();
+            lock (_lock)
+            {
+                ExpiredCount += isApplied ? batch.ExpiringLeases.Count : 0;
+                if (leases == _leases)
+                {
+                    leases.CompleteBatch(batch, isApplied);
+                    HandleWaitingCalls(leases);
+                }
+            }
+            Respond(batch.WaitingRenewals, isApplied ? term : null);
+            StartDueWork();
+        }
+        StartDueWork();
+    }
+
+    private (Term, LeaderLeaseTracker, LeaseLogBatch)? NextBatch()
+    {
+        lock (_lock)
+        {
+            _isProposalInFlight = _leases is { HasChangesToLog: true };
+            return _isProposalInFlight ? (_term!.Value, _leases!, _leases!.CollectBatch(_readingsMax)) : null;
+        }
+    }
+
+    private async Task<bool> TryProposeBatchAsync(Term term, LeaseLogBatch batch)
+    {
+        TraceSuppressor.Suppress();
+        if (batch.IsEmpty)
+            return batch.WaitingRenewals.Count == 0 || await ConfirmLeaderAsync().InPlace();
+        try
+        {
+            if (batch.UnusedLeaseRemovals.Count > 0)
+                _reader.Read(view => batch.UnusedLeaseRemovals.RemoveAll(reading => view.HasKeysOfLease(reading.Id)));
+            RecordLeaseTimesCommand command = new(term.Value, [.. batch.Readings, .. batch.UnusedLeaseRemovals], batch.Clock);
+            return (await _proposer.ProposeOnceAsync(command).InPlace()).Status == StoreCommandStatus.Applied;
+        }
+        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
+        {
+            return false;
+        }
+    }
+}

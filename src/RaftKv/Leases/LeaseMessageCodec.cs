@@ -1,0 +1,72 @@
+using RaftKv.Commands;
+
+namespace RaftKv.Leases;
+
+/// <summary>
+/// The datagrams that forward lease requests: a numbered request about some leases, and the leader's responses in the same order.
+/// </summary>
+/// <remarks>
+/// <code>version: 1 byte (1), kind: 1 byte (1 request, 2 response), number: 8 bytes, count: varint, then for each
+/// request: lease: 8 bytes, whether to renew it: 1 byte; response: verdict: 1 byte, time to live and remaining: varints, milliseconds.</code>
+/// </remarks>
+internal static class LeaseMessageCodec
+{
+    /// <summary>The maximum number of leases in a message. It fits a datagram even with the largest values.</summary>
+    public const int LeasesMax = 2048;
+
+    private const byte Version = 1;
+    private const byte RequestKind = 1;
+    private const byte ResponseKind = 2;
+
+    public static ReadOnlyMemory<byte> EncodeRequest(long requestId, IReadOnlyList<LeaseCall> calls) => FieldWriter.Write(writer =>
+    {
+        WriteHeader(writer, RequestKind, requestId, calls.Count);
+        foreach (LeaseCall call in calls)
+        {
+            writer.WriteInt64(call.Id);
+            writer.WriteFlag(call.IsKeepAlive);
+        }
+    });
+
+    public static ReadOnlyMemory<byte> EncodeResponse(long requestId, IReadOnlyList<LeaderLeaseResponse> responses) => FieldWriter.Write(writer =>
+    {
+        WriteHeader(writer, ResponseKind, requestId, responses.Count);
+        foreach (LeaderLeaseResponse response in responses)
+        {
+            writer.WriteByte((byte)response.Outcome);
+            writer.WriteVarint(response.TimeToLive);
+            writer.WriteVarint(response.Remaining);
+        }
+    });
+
+    /// <summary>Decodes a request or a response. Both lists are null for any other datagram.</summary>
+    public static (long Number, List<(long Id, bool KeepsAlive)>? Requested, List<LeaderLeaseResponse>? Responses) Read(ReadOnlyMemory<byte> datagram)
+    {
+        FieldReader reader = new(datagram);
+        bool isKnownVersion = reader.ReadByte() == Version;
+        byte kind = reader.ReadByte();
+        long requestId = reader.ReadInt64();
+        int count = reader.ReadCount(LeasesMax);
+        List<(long, bool)> requests = [];
+        List<LeaderLeaseResponse> responses = [];
+        for (int i = 0; i < count && !reader.Failed; i++)
+        {
+            if (kind == RequestKind)
+                requests.Add((reader.ReadInt64(), reader.ReadFlag()));
+            else
+                responses.Add(
+                    new LeaderLeaseResponse((LeaseOutcome)reader.ReadByte(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue)));
+        }
+        if (!isKnownVersion || !reader.IsFullyRead || kind is not (RequestKind or ResponseKind))
+            return default;
+        return kind == RequestKind ? (requestId, requests, null) : (requestId, null, responses);
+    }
+
+    private static void WriteHeader(FieldWriter writer, byte kind, long requestId, int count)
+    {
+        writer.WriteByte(Version);
+        writer.WriteByte(kind);
+        writer.WriteInt64(requestId);
+        writer.WriteVarint(count);
+    }
+}

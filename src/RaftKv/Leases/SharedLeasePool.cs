@@ -1,0 +1,213 @@
+using System.Numerics;
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Leases;
+
+/// <summary>Gives keys a time to live by attaching them to leases that many keys share (docs/internals/key-value-layer.md).</summary>
+/// <remarks>
+/// A time to live is rounded up to a multiple of an interval, the step. Keys with the same rounded time share a lease. The lease accepts new keys
+/// for one step, and lasts one step longer than the rounded time, so no key expires early.
+/// </remarks>
+/// <param name="leases">The cluster's leases.</param>
+/// <param name="time">The writer's clock.</param>
+/// <param name="nextRandom">Generates random numbers for lease IDs. A simulation passes its own.</param>
+internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<long>? nextRandom = null)
+{
+    // A key expires at most three steps late. That must leave room for other delays within the documented limit: 3 s plus 1% of its time to live.
+    private const long RoundingStepMillisBase = 400;
+    private const int PruneThresholdMin = 1024;
+
+    // Limited, because a lease's keys are deleted at one revision, and a server with authentication checks permissions for all of them at each put.
+    private const int KeysPerLeaseMax = 1024;
+
+    private const int AttemptsMax = 3;
+
+    private readonly Lock _lock = new();
+
+    // The current shared lease for each rounded time to live.
+    private readonly Dictionary<long, SharedLease> _leasesByTimeToLive = [];
+    private int _pruneThreshold = PruneThresholdMin;
+
+    /// <summary>A step is at most 400 ms plus the time to live divided by this. Fewer steps need fewer leases, but keys expire later.</summary>
+    public int RoundingStepDivisor { get; init; } = 400;
+
+    /// <summary>Limits a whole write, including its grant and its renewal. If it is null, each step has only its own timeout.</summary>
+    public CallTimeout? CallTimeout { get; init; }
+
+    /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>
+    /// <param name="put">The key and its time.</param>
+    /// <param name="forceNew">Whether the last lease for that time was found to be gone.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async ValueTask<long> AssignLeaseAsync(ExpiringPut put, bool forceNew, CancellationToken cancellationToken) =>
+        (await AssignLease(put, forceNew).Grant.WaitAsync(cancellationToken).InPlace()).Id;
+
+    /// <summary>Runs a write whose puts have times to live.</summary>
+    /// <param name="puts">Each put that has a time to live.</param>
+    /// <param name="write">Sends the write, given a lease for each of those puts. It is called again only if it has changed nothing.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async ValueTask<T> WriteAsync<T>(
+        IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken)
+    {
+        StoreCallDeadline deadline = CallTimeout?.StartDeadline() ?? default;
+        for (int attempt = 1; ; attempt++)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            SharedLease[] assigned = [.. puts.Select(put => AssignLease(put, forceNew: false))];
+            long[] ids = await deadline.WithDeadline(WaitForGrantsAsync(assigned, cancellationToken), WriteOutcome.NotApplied).InPlace();
+            try
+            {
+                T result = await deadline.WithDeadline(write(ids), WriteOutcome.Unknown).InPlace();
+                await RenewAsync(ids, deadline, cancellationToken).InPlace();
+                return result;
+            }
+            catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
+            {
+                await RenewAsync(ids, deadline, cancellationToken).InPlace();
+                throw;
+            }
+            catch (RaftKvException notFound) when (notFound is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
+            {
+                // If all shared leases still exist, the missing lease is one that the caller specified.
+                if (await RenewAsync(ids, deadline, cancellationToken).InPlace())
+                    throw;
+                if (attempt == AttemptsMax)
+                    throw TimeoutError(notFound);
+            }
+            catch (RaftKvException denied) when (denied is { Error: RaftKvError.AccessDenied, Outcome: WriteOutcome.NotApplied })
+            {
+                // Retry with new leases. A put needs permissions for all keys of its lease, and the user may have lost access to one of them.
+                if (!ForgetIfUsedByOthers(assigned) || attempt == AttemptsMax)
+                    throw;
+            }
+        }
+    }
+
+    private static RaftKvException TimeoutError(RaftKvException notFound) => new(
+        $"Nothing was written, because each of {AttemptsMax} attempts took longer than the write's TimeToLive or one minute. Try again, "
+        + "or use a longer TimeToLive.",
+        WriteOutcome.NotApplied, inner: notFound)
+    {
+        Error = RaftKvError.Timeout,
+    };
+
+    private SharedLease AssignLease(ExpiringPut put, bool forceNew)
+    {
+        long millis = (long)Math.Ceiling(put.TimeToLive.TotalMilliseconds);
+        long roundingStepMillis = 1L << BitOperations.Log2((ulong)(RoundingStepMillisBase + (millis / RoundingStepDivisor)));
+        long roundedMillis = (millis + roundingStepMillis - 1) / roundingStepMillis * roundingStepMillis;
+        lock (_lock)
+        {
+            if (forceNew || !_leasesByTimeToLive.TryGetValue(roundedMillis, out SharedLease? shared) || shared.Grant.IsFaulted
+                || shared.KeyHashes.Count == KeysPerLeaseMax
+                || IsClosedToNewKeys(shared))
+            {
+                Prune();
+                TimeSpan timeToLive = TimeSpan.FromMilliseconds(
+                    Math.Min(roundedMillis + roundingStepMillis, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
+                _leasesByTimeToLive[roundedMillis] = shared = new SharedLease(
+                    time.GetTimestamp(), TimeSpan.FromMilliseconds(roundingStepMillis), GrantAsync(timeToLive));
+            }
+            shared.KeyHashes.Add(put.KeyHash);
+            shared.PutCount++;
+            return shared;
+        }
+    }
+
+    private bool IsClosedToNewKeys(SharedLease shared) => time.GetElapsedTime(shared.GrantSentAt) >= shared.ReuseWindow;
+
+    private void Prune()
+    {
+        if (_leasesByTimeToLive.Count < _pruneThreshold)
+            return;
+        foreach (long roundedMillis in _leasesByTimeToLive.Where(entry => IsClosedToNewKeys(entry.Value)).Select(static entry => entry.Key).ToArray())
+            _leasesByTimeToLive.Remove(roundedMillis);
+        _pruneThreshold = Math.Max(PruneThresholdMin, 2 * _leasesByTimeToLive.Count);
+    }
+
+    private async Task<LeaseGrant> GrantAsync(TimeSpan timeToLive)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                long random = nextRandom?.Invoke() ?? Scheduler.Of(time).NextRandom();
+                return await leases.GrantAsync(timeToLive, TtlLeaseIdRange.MapIntoRange(random)).InPlace();
+            }
+            catch (RaftKvException duplicate) when (duplicate.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)
+            {
+                // The random ID is in use. Retry with a new one.
+            }
+        }
+    }
+
+    private bool ForgetIfUsedByOthers(SharedLease[] assigned)
+    {
+        lock (_lock)
+        {
+            foreach (SharedLease shared in assigned)
+                shared.PutCount--;
+            long[] usedLeaseIds = [.. assigned.Where(static shared => shared.PutCount > 0).Select(static shared => shared.Id)];
+            foreach (long id in usedLeaseIds)
+                Forget(id);
+            return usedLeaseIds.Length > 0;
+        }
+    }
+
+    private void Forget(long id)
+    {
+        foreach (long roundedMillis in _leasesByTimeToLive.Where(entry => entry.Value.Id == id).Select(static entry => entry.Key).ToArray())
+            _leasesByTimeToLive.Remove(roundedMillis);
+    }
+
+    private static async ValueTask<long[]> WaitForGrantsAsync(SharedLease[] assigned, CancellationToken cancellationToken)
+    {
+        try
+        {
+            Task<LeaseGrant[]> grants = Task.WhenAll(Array.ConvertAll(assigned, static shared => shared.Grant));
+            return Array.ConvertAll(await grants.WaitAsync(cancellationToken).InPlace(), static grant => grant.Id);
+        }
+        catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)
+        {
+            // Report NotApplied. The failure's outcome describes the lease grant, and the caller's write has not been sent.
+            string message = $"Nothing was written, because no lease was granted for the TimeToLive ({failure.Error}). Try again.";
+            throw new RaftKvException(message, WriteOutcome.NotApplied, failure.LeaderHint, failure) { Error = failure.Error };
+        }
+    }
+
+    // After a write, this restarts the time to live on the leader, regardless of the write's duration and the local clock. Returns whether all leases
+    // were renewed.
+    private async ValueTask<bool> RenewAsync(long[] ids, StoreCallDeadline deadline, CancellationToken cancellationToken) =>
+        !(await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, deadline, cancellationToken))]).InPlace()).Contains(false);
+
+    private async Task<bool> RenewAsync(long id, StoreCallDeadline deadline, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await deadline.WithDeadline(leases.KeepAliveAsync(id, cancellationToken), WriteOutcome.Unknown).InPlace();
+            return true;
+        }
+        catch (RaftKvException notFound) when (notFound.Error == RaftKvError.LeaseNotFound)
+        {
+            lock (_lock)
+                Forget(id);
+            return false;
+        }
+        catch (RaftKvException)
+        {
+            // Ignore the failure, because the caller needs the write's outcome. The keys still last their time to live from the start of the call.
+            return false;
+        }
+    }
+
+    private sealed record SharedLease(long GrantSentAt, TimeSpan ReuseWindow, Task<LeaseGrant> Grant)
+    {
+        public HashSet<int> KeyHashes { get; } = [];
+
+        /// <summary>How many puts have taken the lease, except those that were denied.</summary>
+        public long PutCount { get; set; }
+
+        public long Id => Grant.IsCompletedSuccessfully ? Grant.Result.Id : 0;
+    }
+}

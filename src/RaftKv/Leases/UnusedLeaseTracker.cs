@@ -1,0 +1,36 @@
+namespace RaftKv.Leases;
+
+/// <summary>
+/// The leases of expiring keys that may have no keys: new and inherited ones, and those that have lost a key. Without this, an overwritten or
+/// deleted key would leave its lease behind for the whole time to live. Not thread-safe: the lease manager's lock guards it.
+/// </summary>
+internal sealed class UnusedLeaseTracker(LeaseTable table)
+{
+    // Only leases that were idle this long are removed. Writers renew a lease after each write, and must repeat a write whose lease was removed.
+    private const long IdleMillisMin = 60_000;
+
+    private readonly HashSet<long> _queued = [];
+    private readonly PriorityQueue<long, long> _byIdleTime = new();
+
+    /// <summary>Notes that a lease may have no keys. Other kinds of leases are ignored.</summary>
+    public void Add(long id)
+    {
+        if (table.Find(id) is { ExpiresDuringDowntime: true } entry && _queued.Add(id))
+            _byIdleTime.Enqueue(id, IdleAt(entry));
+    }
+
+    /// <summary>Removes and returns a lease that is idle at a local total time. Returns null if there is none.</summary>
+    public LeaseEntry? TakeIdle(long now)
+    {
+        while (_byIdleTime.TryPeek(out long id, out long idleAt) && idleAt <= now)
+        {
+            _queued.Remove(_byIdleTime.Dequeue());
+            if (table.Find(id) is { } entry && IdleAt(entry) <= now)
+                return entry;
+            Add(id);
+        }
+        return null;
+    }
+
+    private static long IdleAt(LeaseEntry entry) => entry.Deadline - entry.TimeToLive + IdleMillisMin;
+}

@@ -1,0 +1,95 @@
+using RaftKv.Commands;
+using RaftKv.Raft;
+
+namespace RaftKv.Leases;
+
+/// <summary>
+/// What a leader knows about the voters' wall clocks in one term. Each clock is compared only with its own last replicated reading, so a constant
+/// error cancels out. Not thread-safe: the lease manager's lock guards it.
+/// </summary>
+/// <param name="lastReading">The last reading that an earlier leader replicated.</param>
+/// <param name="offset">The cluster's total time minus the local total time, before downtime is added.</param>
+internal sealed class VoterWallClockTracker(ClockReading lastReading, long offset)
+{
+    // A slow response gives only a loose upper bound, so it does not replace an earlier sample.
+    private const long RoundTripMillisMax = 2000;
+
+    // Requests do not wait for a voter whose response could add less downtime than this.
+    private const long DowntimeToleranceMillis = 250;
+
+    // For each member, an upper bound of how far its wall clock is ahead of the local total time, and when the sample was requested.
+    private readonly SortedDictionary<NodeId, (long Ahead, long RequestedAt)> _samples = [];
+
+    // Each member's first response in the term. Later ones are ignored, because this leader has measured the time since then itself.
+    private readonly Dictionary<NodeId, long> _firstOffsets = [];
+
+    // How far ahead each clock is according to the last reading in the log.
+    private Dictionary<NodeId, long> _loggedOffsets =
+        lastReading.WallClocks.DistinctBy(static clock => clock.Member).ToDictionary(
+            clock => clock.Member, clock => clock.Millis - lastReading.Time.TotalMillis + offset);
+
+    // The voters at the term's first poll. They alone decide the downtime, because a membership change says nothing about the time before the term.
+    private NodeId[] _initialVoters = [];
+
+    public int SampleCount => _samples.Count;
+
+    /// <summary>Whether a voter is new, or its clock was set. Until that is logged, the next leader could take the difference for downtime.</summary>
+    public bool HasUnloggedChange { get; private set; }
+
+    /// <summary>Whether a quorum has responded in this term.</summary>
+    public bool HasQuorum => ResponseCount >= Quorum;
+
+    /// <summary>Whether the voters that have not responded can no longer change <see cref="Downtime"/> much.</summary>
+    public bool IsDowntimeFinal => ResponseCount == _initialVoters.Length
+        || (DowntimeByVoter() is var downtimes && downtimes.Count >= Quorum && downtimes.Max() - Downtime <= DowntimeToleranceMillis);
+
+    /// <summary>The time that the cluster's clock has missed, according to at least a quorum of the voters.</summary>
+    public long Downtime => Math.Max(0, DowntimeByVoter().OrderDescending().ElementAtOrDefault(Quorum - 1));
+
+    private int Quorum => (_initialVoters.Length / 2) + 1;
+
+    private int ResponseCount => _initialVoters.Count(_firstOffsets.ContainsKey);
+
+    /// <summary>Records a wall clock that was read between two local total times, and drops the samples of former voters.</summary>
+    public void Add(NodeId member, long wallMillis, long requestedAt, long now, NodeId[] voters)
+    {
+        if (_initialVoters.Length == 0)
+            _initialVoters = voters;
+        _firstOffsets.TryAdd(member, wallMillis - now);
+        if (!_samples.TryGetValue(member, out (long Ahead, long RequestedAt) known)
+            || (requestedAt >= known.RequestedAt && now - requestedAt <= RoundTripMillisMax))
+            _samples[member] = (wallMillis - requestedAt, requestedAt);
+        foreach (NodeId formerVoter in _samples.Keys.Except(voters).ToArray())
+            _samples.Remove(formerVoter);
+        HasUnloggedChange = _samples.Any(
+            sample => !_loggedOffsets.TryGetValue(sample.Key, out long logged) || Math.Abs(sample.Value.Ahead - logged) > RoundTripMillisMax);
+    }
+
+    /// <summary>Drops the samples when polling stops, because the clocks may be set before they are needed again.</summary>
+    public void Clear() => _samples.Clear();
+
+    /// <summary>Returns an upper bound of each sampled wall clock at a local total time, for a log entry.</summary>
+    public List<(NodeId Member, long Millis)> TakeReadings(long now)
+    {
+        (_loggedOffsets, HasUnloggedChange) = (_samples.ToDictionary(static sample => sample.Key, static sample => sample.Value.Ahead), false);
+        return [.. _samples.Select(sample => (sample.Key, Math.Max(0, now + sample.Value.Ahead)))];
+    }
+
+    // The downtime that each voter reports.
+    private List<long> DowntimeByVoter()
+    {
+        NodeId[] responded = [.. _initialVoters.Where(_firstOffsets.ContainsKey)];
+        List<long> downtimes =
+            [.. lastReading.WallClocks.Where(clock => responded.Contains(clock.Member)).Select(clock => DowntimeSince(clock.Member, clock.Millis))];
+        if (downtimes.Count == 0 || lastReading.WallClocks.Count < Quorum)
+            return downtimes;
+        // A voter without a stored reading is compared with the highest stored one. That comparison includes the constant errors of both clocks, so
+        // it may only confirm downtime that another voter has measured on its own clock.
+        (long highestWallMillis, long measuredDowntime) = (lastReading.WallClocks.Max(static clock => clock.Millis), downtimes.Max());
+        foreach (NodeId voter in responded.Except(lastReading.WallClocks.Select(static clock => clock.Member)))
+            downtimes.Add(Math.Min(measuredDowntime, DowntimeSince(voter, highestWallMillis)));
+        return downtimes;
+    }
+
+    private long DowntimeSince(NodeId voter, long wallMillis) => lastReading.Time.TotalMillis + (_firstOffsets[voter] - wallMillis) - offset;
+}

@@ -1,0 +1,138 @@
+using RaftKv.Transactions;
+
+namespace RaftKv.Machine;
+
+/// <summary>
+/// Computes the size of a command's response before any write, and without reading values. The size depends only on the command and the state, so all
+/// members agree on it.
+/// </summary>
+/// <remarks>A pair counts as its key, its value and <see cref="PairOverheadBytes"/>, which accounts for the memory of small pairs.</remarks>
+internal sealed class ResponseSizeCalculator
+{
+    /// <summary>The maximum response size: twice the largest request. It is part of the format, so it must be equal on all members.</summary>
+    public const long BytesMax = 32 * 1024 * 1024;
+
+    /// <summary>The overhead of a pair, in addition to its key and value.</summary>
+    public const int PairOverheadBytes = Storage.Mvcc.RangeResult.PairBytes;
+
+    private readonly IStoreView _view;
+    private readonly SortedDictionary<ReadOnlyMemory<byte>, long> _putValueLengths = new(KeyBytesComparer.Instance);
+    private readonly List<KeyRange> _deleted = [];
+    private long _bytes;
+
+    private ResponseSizeCalculator(IStoreView view) => _view = view;
+
+    /// <summary>Returns the size. Counting stops once it exceeds <see cref="BytesMax"/>. The path is left at its end.</summary>
+    public static long Compute(Operation operation, TransactionBranchPath path, IStoreView view)
+    {
+        ResponseSizeCalculator calculator = new(view);
+        calculator.Add(operation, path);
+        return calculator._bytes;
+    }
+
+    /// <summary>The maximum number of pairs in the response, in any state of the store.</summary>
+    public static long PairsMax(Operation operation) => operation switch
+    {
+        PutOperation put => put.ReturnPrevious ? 1 : 0,
+        DeleteOperation delete => !delete.ReturnPrevious ? 0 : delete.Keys.IsSingle ? 1 : int.MaxValue,
+        RangeOperation { Options.CountOnly: true } => 0,
+        RangeOperation range => range.Keys.IsSingle ? 1 : range.Limit > 0 ? range.Limit : int.MaxValue,
+        TransactionOperation nested => Math.Max(nested.Transaction.Success.Sum(PairsMax), nested.Transaction.Failure.Sum(PairsMax)),
+        _ => 0,
+    };
+
+    private void Add(Operation operation, TransactionBranchPath path)
+    {
+        switch (operation)
+        {
+            case PutOperation put:
+                if (put.ReturnPrevious)
+                    AddCurrentPairs(KeyRange.Single(put.Key), limit: 0, keysOnly: false);
+                _putValueLengths[put.Key] = put.KeepsValue
+                    ? MvccQueries.EnumerateKeys(_view, KeyRange.Single(put.Key), revision: 0).First().ValueLength
+                    : put.Value.Length;
+                break;
+            case DeleteOperation delete:
+                if (delete.ReturnPrevious)
+                    AddCurrentPairs(delete.Keys, limit: 0, keysOnly: false);
+                foreach (ReadOnlyMemory<byte> key in _putValueLengths.Keys.Where(key => delete.Keys.Contains(key.Span)).ToArray())
+                    _putValueLengths.Remove(key);
+                _deleted.Add(delete.Keys);
+                break;
+            case RangeOperation { Options.CountOnly: true }:
+                break;
+            case RangeOperation { Options.FitsFirstFormat: false } range:
+                AddUpperBound(range);
+                break;
+            case RangeOperation { Revision: 0 } range:
+                AddCurrentPairs(range.Keys, range.Limit, range.KeysOnly);
+                break;
+            case RangeOperation range:
+                AddHistoricalPairs(range);
+                break;
+            case TransactionOperation nested:
+                foreach (Operation inner in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextOutcome()))
+                    Add(inner, path);
+                break;
+        }
+    }
+
+    private void AddHistoricalPairs(RangeOperation range)
+    {
+        int remaining = range.Limit > 0 ? range.Limit : int.MaxValue;
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(_view, range.Keys, range.Revision))
+        {
+            if (!TryAdd(pair.Key, pair.ValueLength, range.KeysOnly, ref remaining))
+                return;
+        }
+    }
+
+    // The selected pairs are known only after reading and sorting all of them, so the largest pairs serve as an upper bound.
+    private void AddUpperBound(RangeOperation range)
+    {
+        IEnumerable<long> storedPairSizes = MvccQueries.EnumerateKeys(_view, range.Keys, range.Revision)
+            .Select(pair => PairOverheadBytes + pair.Key.Length + (range.KeysOnly ? 0 : pair.ValueLength));
+        IEnumerable<long> put = _putValueLengths.Where(put => range.Revision == 0 && range.Keys.Contains(put.Key.Span))
+            .Select(put => PairOverheadBytes + put.Key.Length + (range.KeysOnly ? 0 : put.Value));
+        PriorityQueue<long, long> largest = new();
+        foreach (long size in storedPairSizes.Concat(put).TakeWhile(_ => _bytes <= BytesMax))
+        {
+            largest.Enqueue(size, size);
+            _bytes += size - (range.Limit > 0 && largest.Count > range.Limit ? largest.Dequeue() : 0);
+        }
+    }
+
+    // Merges the stored pairs with the command's earlier puts and deletions, in key order.
+    private void AddCurrentPairs(KeyRange keys, int limit, bool keysOnly)
+    {
+        int remaining = limit > 0 ? limit : int.MaxValue;
+        using IEnumerator<KeyValuePair<ReadOnlyMemory<byte>, long>> puts =
+            _putValueLengths.Where(put => keys.Contains(put.Key.Span)).GetEnumerator();
+        bool hasPut = puts.MoveNext();
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(_view, keys, revision: 0))
+        {
+            for (; hasPut && KeyBytesComparer.Instance.Compare(puts.Current.Key, pair.Key) < 0; hasPut = puts.MoveNext())
+            {
+                if (!TryAdd(puts.Current.Key, puts.Current.Value, keysOnly, ref remaining))
+                    return;
+            }
+            bool isOverwrittenOrDeleted = _putValueLengths.ContainsKey(pair.Key) || _deleted.Exists(range => range.Contains(pair.Key.Span));
+            if (!isOverwrittenOrDeleted && !TryAdd(pair.Key, pair.ValueLength, keysOnly, ref remaining))
+                return;
+        }
+        for (; hasPut; hasPut = puts.MoveNext())
+        {
+            if (!TryAdd(puts.Current.Key, puts.Current.Value, keysOnly, ref remaining))
+                return;
+        }
+    }
+
+    private bool TryAdd(ReadOnlyMemory<byte> key, long valueLength, bool keysOnly, ref int remaining)
+    {
+        if (_bytes > BytesMax || remaining == 0)
+            return false;
+        _bytes += PairOverheadBytes + key.Length + (keysOnly ? 0 : valueLength);
+        remaining--;
+        return true;
+    }
+}

@@ -1,0 +1,88 @@
+using RaftKv.Storage.Mvcc;
+using RaftKv.Transactions;
+
+namespace RaftKv.Machine;
+
+/// <summary>
+/// The branch that each nested transaction takes, in execution order. All conditions are evaluated before any write, so that no condition sees a
+/// write of its own transaction.
+/// </summary>
+internal sealed class TransactionBranchPath
+{
+    // Shared by all operations that are not transactions. It is never asked for a branch.
+    private static readonly TransactionBranchPath Empty = new();
+
+    private readonly List<bool> _outcomes = [];
+    private int _position;
+
+    private TransactionBranchPath()
+    {
+    }
+
+    /// <summary>Evaluates the conditions of an operation, and of all nested transactions that will run.</summary>
+    public static TransactionBranchPath Of(Operation operation, IStoreView view)
+    {
+        if (operation is not TransactionOperation)
+            return Empty;
+        TransactionBranchPath path = new();
+        path.Evaluate(operation, view);
+        return path;
+    }
+
+    /// <summary>Whether the conditions of the next transaction in execution order are true.</summary>
+    public bool NextOutcome() => _outcomes[_position++];
+
+    /// <summary>Rewinds to the outermost transaction.</summary>
+    public TransactionBranchPath Rewind()
+    {
+        if (this != Empty)
+            _position = 0;
+        return this;
+    }
+
+    public static IReadOnlyList<Operation> SelectBranch(Transaction transaction, bool succeeded) =>
+        succeeded ? transaction.Success : transaction.Failure;
+
+    private void Evaluate(Operation operation, IStoreView view)
+    {
+        if (operation is not TransactionOperation nested)
+            return;
+        bool succeeded = true;
+        for (int i = 0; i < nested.Transaction.Compares.Count && succeeded; i++)
+            succeeded = IsSatisfied(nested.Transaction.Compares[i], view);
+        _outcomes.Add(succeeded);
+        foreach (Operation inner in SelectBranch(nested.Transaction, succeeded))
+            Evaluate(inner, view);
+    }
+
+    // Reads one value at a time, because a range may not fit in memory.
+    private static bool IsSatisfied(Compare compare, IStoreView view)
+    {
+        if (compare.Keys.IsSingle)
+            return IsSatisfied(compare, view, compare.Keys.Start, view.GetMetadata(compare.Keys.Start.Span));
+        bool isEmpty = true;
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueries.EnumerateKeys(view, compare.Keys, revision: 0))
+        {
+            isEmpty = false;
+            if (!IsSatisfied(compare, view, pair.Key, new KeyMetadata(pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease)))
+                return false;
+        }
+        return !isEmpty || IsSatisfiedIfMissing(compare);
+    }
+
+    private static bool IsSatisfied(Compare compare, IStoreView view, ReadOnlyMemory<byte> key, in KeyMetadata found) => compare.Target switch
+    {
+        _ when found.Version == 0 => IsSatisfiedIfMissing(compare),
+        CompareTarget.Version => compare.IsSatisfiedBy(found.Version),
+        CompareTarget.CreateRevision => compare.IsSatisfiedBy(found.CreateRevision),
+        CompareTarget.ModRevision => compare.IsSatisfiedBy(found.ModRevision),
+        CompareTarget.Lease => compare.IsSatisfiedBy(found.Lease),
+        _ => compare.IsSatisfiedBy(MvccQueries.ReadValue(view, key).Span),
+    };
+
+    private static bool IsSatisfiedIfMissing(Compare compare)
+    {
+        bool isValue = compare.Target == CompareTarget.Value;
+        return !isValue && compare.IsSatisfiedBy(0);
+    }
+}

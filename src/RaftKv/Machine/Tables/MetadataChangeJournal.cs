@@ -1,0 +1,107 @@
+using RaftKv.Records;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Machine;
+
+/// <summary>
+/// Remembers at which revisions leases and records have recently changed, so that a backup can restore them for every revision. It is kept in
+/// memory by each member that saves backups, and is not replicated. The oldest changes are forgotten when it is full.
+/// </summary>
+/// <param name="ignoredRecord">A record whose changes do not matter.</param>
+internal sealed class MetadataChangeJournal(string ignoredRecord)
+{
+    private const long BytesMax = 2 << 20;
+    private const int OverheadBytes = 96;
+
+    private readonly Lock _lock = new();
+    private Queue<(long Index, MetadataChange Change)> _changes = new();
+    private MvccStore? _store;
+    private long _bytes;
+
+    // Every change after this log entry is known, up to the command that is running.
+    private long _completeAfterIndex;
+    private long _currentLogIndex;
+
+    /// <summary>
+    /// Begins a batch. It resets the journal if the store was replaced, and discards the changes of a previous batch that was dropped.
+    /// </summary>
+    public void BeginBatch(MvccStore store)
+    {
+        lock (_lock)
+        {
+            long applied = store.Applied.Index;
+            if (_store != store)
+            {
+                _changes.Clear();
+                (_store, _bytes, _completeAfterIndex, _currentLogIndex) = (store, 0, applied, applied);
+            }
+            else if (_currentLogIndex > applied)
+            {
+                _changes = new(_changes.Where(entry => entry.Index <= applied));
+                (_bytes, _currentLogIndex) = (_changes.Sum(static entry => BytesOf(entry.Change)), applied);
+            }
+        }
+    }
+
+    public void BeginCommand(long index) => _currentLogIndex = index;
+
+    /// <summary>Called for a command whose changes are not recorded. The journal is then complete only after that command.</summary>
+    public void MarkGap()
+    {
+        lock (_lock)
+            _completeAfterIndex = _currentLogIndex;
+    }
+
+    public void AddRecordChanges(IReadOnlyList<RecordChange> changes, long revision)
+    {
+        foreach (RecordChange change in changes.Where(change => change.Name != ignoredRecord))
+        {
+            Add(new MetadataChange(change.IsDeletion ? MetadataChangeKind.RecordDeleted : MetadataChangeKind.RecordPut, revision)
+            {
+                Name = KeyRange.Bytes(change.Name), Value = change.Value.ToArray(),
+            });
+        }
+    }
+
+    public void AddLeaseChange(in LeaseChange change, long revision) =>
+        Add(new MetadataChange(change.Record is null ? MetadataChangeKind.LeaseEnded : MetadataChangeKind.LeaseGranted, revision)
+        {
+            Lease = change.Id, TimeToLive = change.Record?.TimeToLive ?? 0,
+        });
+
+    /// <summary>
+    /// Records a put of an empty value. Keys under <c>raftkv/</c> are skipped: a restore handles them itself, and replicated objects write an empty
+    /// value with every command.
+    /// </summary>
+    public void AddPutIfEmpty(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
+    {
+        if (value.IsEmpty && !key.StartsWith("raftkv/"u8))
+            Add(new MetadataChange(MetadataChangeKind.EmptyPut, revision) { Name = key.ToArray() });
+    }
+
+    /// <summary>The changes after a log entry and before a revision, in order; null if some are not known.</summary>
+    public MetadataChange[]? Read(MvccStore store, long afterIndex, long beforeRevision)
+    {
+        lock (_lock)
+        {
+            return _store != store || _completeAfterIndex > afterIndex
+                ? null
+                : [.. _changes.Where(entry => entry.Index > afterIndex && entry.Change.Revision < beforeRevision).Select(entry => entry.Change)];
+        }
+    }
+
+    private static long BytesOf(in MetadataChange change) => OverheadBytes + change.Name.Length + change.Value.Length;
+
+    private void Add(in MetadataChange change)
+    {
+        lock (_lock)
+        {
+            _changes.Enqueue((_currentLogIndex, change));
+            for (_bytes += BytesOf(change); _bytes > BytesMax;)
+            {
+                (long index, MetadataChange oldest) = _changes.Dequeue();
+                (_completeAfterIndex, _bytes) = (Math.Max(_completeAfterIndex, index), _bytes - BytesOf(oldest));
+            }
+        }
+    }
+}

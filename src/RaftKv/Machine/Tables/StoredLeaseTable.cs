@@ -1,0 +1,97 @@
+using RaftKv.Commands;
+using RaftKv.Coordination;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Machine;
+
+/// <summary>The leases as one batch reads and changes them. They are identical on all members, because no clock is read here.</summary>
+/// <param name="transaction">The batch.</param>
+/// <param name="throwIfAborted">Called between the steps of long work. It throws to abandon the batch.</param>
+internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action? throwIfAborted = null)
+{
+    // A few milliseconds of work.
+    private const int KeyBytesPerStep = 32 * 1024;
+
+    private readonly List<LeaseChange> _changes = [];
+
+    /// <summary>The leases that the batch granted or removed, in order.</summary>
+    public IReadOnlyList<LeaseChange> Changes => _changes;
+
+    /// <summary>The last reading of the clock in this batch, or null.</summary>
+    public ClusterClockRecord? Clock { get; private set; }
+
+    /// <summary>The log index and the machine format of the command that is running.</summary>
+    public (long Index, int Format) CurrentCommand { get; set; }
+
+    public bool Exists(long id) => transaction.GetBlob(BlobNames.Lease(id)) is not null;
+
+    /// <summary>Grants a lease. Returns false if the ID is taken.</summary>
+    public bool TryGrant(long id, long timeToLive, long grantIndex, long? remaining = null)
+    {
+        if (Exists(id))
+            return false;
+        LeaseRecord record = new(timeToLive, grantIndex, remaining ?? timeToLive);
+        Write(id, record);
+        _changes.Add(new LeaseChange(id, record));
+        return true;
+    }
+
+    /// <summary>Removes a lease and deletes its keys at one revision. Returns false if the lease does not exist.</summary>
+    public bool TryRevoke(long id)
+    {
+        byte[] name = BlobNames.Lease(id);
+        if (transaction.GetBlob(name) is not { } blob)
+            return false;
+        for (ReadOnlyMemory<byte> lastKey = default; transaction.KeysOfLease(id, lastKey.Span, KeyBytesPerStep) is [_, ..] keys; lastKey = keys[^1])
+        {
+            foreach (ReadOnlyMemory<byte> key in keys)
+                transaction.DeleteRange(key);
+            throwIfAborted?.Invoke();
+        }
+        transaction.DeleteBlob(name);
+        if (CurrentCommand.Format >= MachineFormat.Eighth)
+            EndedLeaseRingBuffer.Add(transaction, id, LeaseRecord.Decode(blob).TimeToLive, CurrentCommand.Index);
+        _changes.Add(new LeaseChange(id, null));
+        return true;
+    }
+
+    /// <summary>
+    /// Stores what the leader of the current term has measured. Each expired lease is deleted at a revision of its own. The clock and the other
+    /// readings change no revision.
+    /// </summary>
+    public void ApplyReadings(RecordLeaseTimesCommand command, long index, MetadataChangeJournal? journal = null)
+    {
+        if (command.Clock is not null)
+            (Clock = new ClusterClockRecord(index, command.Clock)).Write(transaction);
+        foreach (LeaseRemainingTime reading in command.LeaseTimes)
+        {
+            if (transaction.GetBlob(BlobNames.Lease(reading.Id)) is not { } found)
+                continue;
+            LeaseRecord record = LeaseRecord.Decode(found);
+            if (record.GrantIndex != reading.GrantIndex)
+                continue;
+            if (reading.RemainingMillis == LeaseRemainingTime.UnusedLeaseMarker)
+            {
+                // Check for keys again, because a put may have attached one since the leader found the lease unused.
+                if (transaction.KeysOfLease(reading.Id, default, bytesMax: 1).Count == 0)
+                    TryRevoke(reading.Id);
+                throwIfAborted?.Invoke();
+                continue;
+            }
+            if (reading.RemainingMillis > 0)
+            {
+                long? now = command.Clock?.Time.MillisForLease(reading.Id);
+                long? deadline = reading.RemainingMillis < LeaseRemainingTime.NoDeadline ? now + reading.RemainingMillis : null;
+                LeaseRecord updated = record with { RemainingMillis = Math.Min(reading.RemainingMillis, record.TimeToLive), Deadline = deadline };
+                Write(reading.Id, updated);
+                if (updated.RemainingMillis > record.RemainingAt(now ?? 0))
+                    journal?.AddLeaseChange(new LeaseChange(reading.Id, updated), transaction.Revision);
+                continue;
+            }
+            transaction.BeginCommand();
+            TryRevoke(reading.Id);
+        }
+    }
+
+    private void Write(long id, in LeaseRecord record) => transaction.PutBlob(BlobNames.Lease(id), record.Encode().Span);
+}

@@ -1,0 +1,48 @@
+using System.Security.Cryptography;
+using RaftKv.Commands;
+using RaftKv.Records;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Machine;
+
+/// <summary>
+/// The rules for which old values the history drops. Each rule is a record, so all members have the same rules. A rule consists of a key prefix and a
+/// value prefix, each length-prefixed. A record that is not a valid rule is ignored.
+/// </summary>
+internal static class TransientValueRuleRecords
+{
+    private const string NamePrefix = "raftkv/transient/";
+
+    private static readonly byte[] BlobPrefix = BlobNames.Record(KeyRange.Bytes(NamePrefix));
+
+    /// <summary>The change that adds a rule.</summary>
+    public static RecordChange CreateAddChange(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix)
+    {
+        ReadOnlyMemory<byte> rule = FieldWriter.Write(writer =>
+        {
+            writer.WriteBytes(keyPrefix.Span);
+            writer.WriteBytes(valuePrefix.Span);
+        });
+        return new RecordChange { Name = NamePrefix + Convert.ToHexStringLower(SHA256.HashData(rule.Span)), Value = rule };
+    }
+
+    public static TransientValues[] Read(MvccWriteTransaction batch) => Decode(batch.ListBlobs(BlobPrefix, default, int.MaxValue));
+
+    public static TransientValues[] Read(MvccReadTransaction view) => Decode(view.ListBlobs(BlobPrefix, default, int.MaxValue));
+
+    /// <summary>The rule in a record, copied; null for any other record.</summary>
+    public static TransientValues? Parse(ReadOnlySpan<byte> name, ReadOnlyMemory<byte> value) =>
+        name.StartsWith(BlobNames.ParseRecordName(BlobPrefix)) ? Decode(value.ToArray()) : null;
+
+    private static TransientValues[] Decode(IReadOnlyList<NamedBlob> blobs) =>
+        blobs.Count == 0 ? [] : [.. blobs.Select(Decode).OfType<TransientValues>()];
+
+    private static TransientValues? Decode(NamedBlob blob) => Decode(StoredRecordTable.Decode("", blob.Value).Value);
+
+    private static TransientValues? Decode(ReadOnlyMemory<byte> value)
+    {
+        FieldReader reader = new(value);
+        TransientValues rule = new() { KeyPrefix = reader.ReadBytes(), ValuePrefix = reader.ReadBytes() };
+        return reader.IsFullyRead && !rule.KeyPrefix.IsEmpty ? rule : null;
+    }
+}

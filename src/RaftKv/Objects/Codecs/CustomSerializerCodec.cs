@@ -1,0 +1,25 @@
+namespace RaftKv.Objects;
+
+/// <summary>Uses the application's own serializer.</summary>
+internal sealed class CustomSerializerCodec<TState>(IObjectSerializer<TState> serializer) : ObjectCodec<TState>(serializer.GetType())
+{
+    public override byte[] WriteCommand(ICommand<TState> command) => serializer.WriteCommand(command);
+
+    public override ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild) => serializer.ReadCommand(bytes.Span);
+
+    public override SerializedState WriteState(TState state) => new([serializer.WriteState(state)]);
+
+    public override TState ReadState(SerializedState bytes, ISet<string>? droppedPaths) => serializer.ReadState(bytes.ToMemory().Span);
+
+    public override Func<TState, StateDifference?> CreateComparer(TState state, SerializedState bytes)
+    {
+        (string type, string serializerName) = (typeof(TState).Name, serializer.GetType().Name);
+        int? version = (state as IVersionedState)?.Version;
+        return other => (other as IVersionedState)?.Version != version
+            ? new StateDifference(
+                $"{type}.Version", $"{serializerName} does not store {type}.Version. Write it in WriteState and read it in ReadState.")
+            : serializer.AreEqual(bytes.ToMemory(), serializer.WriteState(other))
+                ? null
+                : new StateDifference(type, $"{serializerName}.ReadState does not restore the state that WriteState wrote.");
+    }
+}

@@ -1,0 +1,241 @@
+using System.Text;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Wakes the open object replicas of one store. An active replica is woken for every change to the store. An idle replica is parked: the hub scans
+/// the changes once for all parked replicas, and wakes only those whose keys changed.
+/// </summary>
+internal sealed class ObjectReplicaScheduler
+{
+    // Further disposed objects get no snapshot when the store closes.
+    private const int DisposedObjectsMax = 1024;
+
+    private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
+    private static readonly KeyRange AllObjectKeys = KeyRange.Prefix(ObjectKeyLayout.RootPrefix);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, List<ParkedRunner>> _parked = [];
+    private readonly Dictionary<string, Func<CancellationToken, Task>> _disposedObjects = [];
+    private volatile IObjectReplicaRunner[] _runners = [];
+    private volatile IObjectReplicaRunner[] _active = [];
+    private ITimer? _timer;
+    private long _ticks;
+
+    // Every parked replica has been woken for all its changes up to this revision.
+    private long _scannedRevision;
+    private long _scannedStoreGeneration;
+    private bool _isScanning;
+
+    public ObjectReplicaScheduler(ObjectHostServices host)
+    {
+        Host = host;
+        Prober = new ObjectVersionProber(host.Node, RespondToProbe);
+    }
+
+    public ObjectHostServices Host { get; }
+
+    public ObjectVersionProber Prober { get; }
+
+    public IReadOnlyList<IObjectReplicaRunner> Runners => _runners;
+
+    /// <summary>The number of replicas that are not parked.</summary>
+    public int ActiveCount => _active.Length;
+
+    public void Add(IObjectReplicaRunner runner)
+    {
+        lock (_lock)
+        {
+            (_runners, _active) = ([.. _runners, runner], [.. _active, runner]);
+            _disposedObjects.Remove(runner.Name);
+            if (_timer is not null)
+                return;
+            _timer = Host.Node.Time.CreateTimer(static self => ((ObjectReplicaScheduler)self!).Tick(), this, TickInterval, TickInterval);
+            Host.Signal.Changed += OnStoreChanged;
+        }
+    }
+
+    public void Remove(IObjectReplicaRunner runner)
+    {
+        lock (_lock)
+        {
+            Unpark(runner);
+            (_runners, _active) = (Array.FindAll(_runners, other => other != runner), Array.FindAll(_active, other => other != runner));
+            if (_runners.Length > 0)
+                return;
+            Host.Signal.Changed -= OnStoreChanged;
+            _timer?.Dispose();
+            _timer = null;
+        }
+    }
+
+    /// <summary>Notes an object that was disposed with commands after its snapshot. Disposal is synchronous, so it cannot store one.</summary>
+    /// <param name="name">The object's name.</param>
+    /// <param name="takeSnapshot">Opens the object again and stores a snapshot, if that is still needed when the store closes.</param>
+    public void OnDisposed(string name, Func<CancellationToken, Task> takeSnapshot)
+    {
+        lock (_lock)
+        {
+            if (_disposedObjects.Count < DisposedObjectsMax && !_runners.Any(runner => runner.Name == name))
+                _disposedObjects[name] = takeSnapshot;
+        }
+    }
+
+    /// <summary>Has a snapshot stored for each object with new commands, before the store closes.</summary>
+    public async Task SnapshotBeforeStopAsync(TimeSpan timeout)
+    {
+        List<Func<CancellationToken, Task>> snapshotActions;
+        lock (_lock)
+        {
+            snapshotActions = [.. _disposedObjects.Values];
+            _disposedObjects.Clear();
+            foreach (IObjectReplicaRunner runner in _runners)
+                snapshotActions.Add(runner.SnapshotBeforeStopAsync);
+        }
+        if (snapshotActions.Count == 0 || timeout <= TimeSpan.Zero || Host.Node.Status.StopReason is not null)
+            return;
+        using CancellationTokenSource timeoutSource = new(timeout, Host.Node.Time);
+        await Task.WhenAll(snapshotActions.Select(takeSnapshot => takeSnapshot(timeoutSource.Token))).InPlace();
+    }
+
+    /// <summary>Parks a replica, so that it is woken only for changes to its own keys.</summary>
+    /// <param name="runner">The replica.</param>
+    /// <param name="appliedRevision">The revision that the replica has reached.</param>
+    /// <param name="storeGeneration">The store's restart count when the replica read that revision.</param>
+    public void Park(IObjectReplicaRunner runner, long appliedRevision, long storeGeneration)
+    {
+        lock (_lock)
+        {
+            if (!_active.Contains(runner))
+                return;
+            _scannedRevision = _parked.Count == 0 ? appliedRevision : Math.Min(_scannedRevision, appliedRevision);
+            _scannedStoreGeneration = _parked.Count == 0 ? storeGeneration : Math.Min(_scannedStoreGeneration, storeGeneration);
+            _active = Array.FindAll(_active, other => other != runner);
+            (_parked.GetValueOrDefault(runner.Name) ?? (_parked[runner.Name] = [])).Add(new ParkedRunner(runner, appliedRevision));
+        }
+        BeginScan();
+    }
+
+    /// <summary>Makes a replica active again, so that it is woken for every change.</summary>
+    /// <returns>A revision up to which the replica's keys have not changed since it was parked, or 0 if it was not parked.</returns>
+    public long Unpark(IObjectReplicaRunner runner)
+    {
+        lock (_lock)
+        {
+            if (_parked.GetValueOrDefault(runner.Name) is not { } parkedRunners
+                || parkedRunners.Find(entry => entry.Runner == runner) is not { } parked)
+                return 0;
+            if (parkedRunners.Remove(parked) && parkedRunners.Count == 0)
+                _parked.Remove(runner.Name);
+            _active = [.. _active, runner];
+            return parked.LastUnchangedRevision ?? _scannedRevision;
+        }
+    }
+
+    /// <summary>Wakes every replica, including the parked ones.</summary>
+    public void WakeAll()
+    {
+        foreach (IObjectReplicaRunner runner in _runners)
+            runner.Wake();
+    }
+
+    private ObjectVersionProber.Response RespondToProbe(string name) =>
+        new(_runners.Where(entry => entry.Name == name).Min(static entry => entry.LatestVersion));
+
+    private void Tick()
+    {
+        long tick = Interlocked.Increment(ref _ticks);
+        foreach (IObjectReplicaRunner runner in _runners)
+            runner.Tick(tick);
+    }
+
+    private void OnStoreChanged()
+    {
+        foreach (IObjectReplicaRunner runner in Host.Signal.CloseReason is null ? _active : _runners)
+            runner.Wake();
+        if (_active.Length < _runners.Length)
+            BeginScan();
+    }
+
+    private void BeginScan()
+    {
+        lock (_lock)
+        {
+            bool isBehind = _scannedRevision < Host.Signal.Revision || _scannedStoreGeneration != Host.Signal.StoreGeneration;
+            if (_isScanning || !isBehind || _parked.Count == 0 || Host.Signal.CloseReason is not null)
+                return;
+            _isScanning = true;
+        }
+        Host.Node.ContinueRead(Scan);
+    }
+
+    private void Scan()
+    {
+        long from;
+        lock (_lock)
+            from = _scannedRevision;
+        (long storeGeneration, long revision) = (Host.Signal.StoreGeneration, Host.Signal.Revision);
+        ChangeBatch? changes = TryReadChanges(from);
+        List<ParkedRunner> woken = [];
+        lock (_lock)
+        {
+            _isScanning = false;
+            if (changes is null || _scannedStoreGeneration != storeGeneration)
+            {
+                // The changes are unknown, so wake all parked replicas and let each catch up on its own.
+                woken.AddRange(
+                    _parked.Values.SelectMany(static parkedRunners => parkedRunners).Where(static entry => entry.LastUnchangedRevision is null));
+                woken.ForEach(static entry => entry.LastUnchangedRevision = 0);
+                (_scannedRevision, _scannedStoreGeneration) = (revision, storeGeneration);
+            }
+            else if (_scannedRevision == from)
+            {
+                foreach (StoreChange change in changes.Changes)
+                    woken.AddRange(MarkAffected(change));
+                _scannedRevision = changes.NextRevision - 1;
+            }
+        }
+        woken.ForEach(static entry => entry.Runner.Wake());
+        BeginScan();
+    }
+
+    private IEnumerable<ParkedRunner> MarkAffected(StoreChange change)
+    {
+        string name = Encoding.UTF8.GetString(change.Current.Key.Span[ObjectKeyLayout.RootPrefix.Length..]).Split('/')[0];
+        foreach (ParkedRunner parked in _parked.GetValueOrDefault(name) ?? [])
+        {
+            if (parked.LastUnchangedRevision is not null || change.Revision <= parked.AppliedRevision)
+                continue;
+            parked.LastUnchangedRevision = change.Revision - 1;
+            yield return parked;
+        }
+    }
+
+    // Returns null if the changes cannot be read from the history, for example after a compaction.
+    private ChangeBatch? TryReadChanges(long after)
+    {
+        try
+        {
+            return Host.Reader.Read(view => view.Revision <= after || after + 1 < view.CompactedRevision
+                ? null
+                : view.ReadChanges(new ChangeQuery { FromRevision = after + 1, Key = AllObjectKeys.Start, RangeEnd = AllObjectKeys.End!.Value }))
+                is { Status: RevisionStatus.Ok } changes ? changes : null;
+        }
+        catch (RaftKvException)
+        {
+            // The woken replicas hit the same failure, and report it.
+            return null;
+        }
+    }
+
+    private sealed class ParkedRunner(IObjectReplicaRunner runner, long appliedRevision)
+    {
+        public IObjectReplicaRunner Runner => runner;
+
+        public long AppliedRevision => appliedRevision;
+
+        /// <summary>The last revision without a change for this replica. Null until the replica must be woken.</summary>
+        public long? LastUnchangedRevision { get; set; }
+    }
+}

@@ -1,0 +1,95 @@
+using System.Collections.Concurrent;
+using System.Text;
+using RaftKv.Commands;
+using RaftKv.Node;
+using RaftKv.Raft;
+
+namespace RaftKv.Objects;
+
+/// <summary>Asks members, by datagrams, whether they run an object. Members of release 4ad1ca47 never respond.</summary>
+/// <param name="node">This member.</param>
+/// <param name="respond">Returns this member's response for an object name.</param>
+internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVersionProber.Response> respond)
+{
+    private const byte DatagramKind = 3;
+    private const int AttemptsMax = 4;
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
+
+    private readonly ConcurrentDictionary<long, PendingProbe> _pendingProbes = new();
+
+    public static bool IsProbeDatagram(ReadOnlySpan<byte> datagram) => datagram is [DatagramKind, ..];
+
+    /// <summary>Queries every member except witnesses, for up to a second.</summary>
+    /// <returns>The response of each such member; null for one that did not respond.</returns>
+    public async Task<Dictionary<long, Response?>> QueryAsync(string name)
+    {
+        long[] members =
+            [.. node.Members.List().Where(static member => member.Kind != MemberKind.Witness).Select(static member => member.NodeId.Value)];
+        long requestId = node.DrawNumber();
+        PendingProbe probe = _pendingProbes[requestId] = new PendingProbe(members);
+        ReadOnlyMemory<byte> request = Encode(requestId, isResponse: false, writer => writer.WriteBytes(Encoding.UTF8.GetBytes(name)));
+        probe.Add(node.Status.NodeId.Value, respond(name));
+        for (int i = 0; i < AttemptsMax && !probe.Completion.Task.IsCompleted && !node.Stopped.IsCompleted; i++)
+        {
+            foreach (long member in members.Where(member => !probe.Responses.ContainsKey(member)))
+                node.SendDatagram(new NodeId(member), request);
+            await Task.WhenAny(probe.Completion.Task, Task.Delay(RetryInterval, node.Time)).InPlace();
+        }
+        _pendingProbes.TryRemove(requestId, out _);
+        return members.ToDictionary(static member => member, member => probe.Responses.GetValueOrDefault(member));
+    }
+
+    public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
+    {
+        FieldReader reader = new(datagram[1..]);
+        (long requestId, bool isResponse) = (reader.ReadInt64(), reader.ReadFlag());
+        if (isResponse)
+        {
+            _ = reader.ReadInt64();
+            Response response = new(reader.ReadFlag() ? (int)reader.ReadVarint(int.MaxValue) : null);
+            if (!reader.Failed && _pendingProbes.TryGetValue(requestId, out PendingProbe? probe))
+                probe.Add(from.Value, response);
+        }
+        else if (Encoding.UTF8.GetString(reader.ReadBytes().Span) is var name && !reader.Failed)
+        {
+            node.SendDatagram(from, Encode(requestId, isResponse: true, respond(name).Write));
+        }
+    }
+
+    private static ReadOnlyMemory<byte> Encode(long requestId, bool isResponse, Action<FieldWriter> body) => FieldWriter.Write(writer =>
+    {
+        writer.WriteByte(DatagramKind);
+        writer.WriteInt64(requestId);
+        writer.WriteFlag(isResponse);
+        body(writer);
+    });
+
+    /// <param name="LatestVersion">
+    /// The lowest <see cref="IObjectReplicaRunner.LatestVersion"/> among the member's replicas of the object, or null if it runs none.
+    /// </param>
+    internal sealed record Response(int? LatestVersion)
+    {
+        public void Write(FieldWriter writer)
+        {
+            writer.WriteInt64(0);
+            writer.WriteFlag(LatestVersion is not null);
+            if (LatestVersion is { } version)
+                writer.WriteVarint(version);
+        }
+    }
+
+    private sealed class PendingProbe(long[] members)
+    {
+        public ConcurrentDictionary<long, Response> Responses { get; } = new();
+
+        public TaskCompletionSource Completion { get; } = new();
+
+        public void Add(long member, Response response)
+        {
+            Responses[member] = response;
+            if (members.All(Responses.ContainsKey))
+                Completion.TrySetResult();
+        }
+    }
+}

@@ -1,0 +1,147 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Finds members that System.Text.Json would silently omit: fields, properties without a setter, and members of a derived class. A snapshot replaces
+/// the commands before it, so anything that it omits is lost.
+/// </summary>
+internal static class JsonRoundTripValidator
+{
+    private const BindingFlags DeclaredMemberFlags = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+
+    /// <summary>Lists the root types and all types reachable from them, each with the first member path that leads to it.</summary>
+    public static List<(JsonTypeInfo Info, string Path)> ReachableTypes(IEnumerable<JsonTypeInfo> roots)
+    {
+        List<(JsonTypeInfo Info, string Path)> found = [.. roots.Select(static root => (root, root.Type.Name))];
+        HashSet<Type> seen = [.. found.Select(static root => root.Info.Type)];
+        for (int i = 0; i < found.Count; i++)
+        {
+            foreach ((Type declared, string pathSegment) in ReferencedTypes(found[i].Info))
+            {
+                Type memberType = Nullable.GetUnderlyingType(declared) ?? declared;
+                if (seen.Add(memberType) && found[i].Info.Options.TryGetTypeInfo(memberType, out JsonTypeInfo? next))
+                    found.Add((next, found[i].Path + pathSegment));
+            }
+        }
+        return found;
+    }
+
+    /// <summary>Rejects classes with members that JSON never stores.</summary>
+    /// <exception cref="ArgumentException">A member would be lost. The message lists all such members.</exception>
+    public static void ThrowIfMembersLost(IEnumerable<JsonTypeInfo> roots)
+    {
+        string[] lost =
+        [
+            .. ReachableTypes(roots).Where(static entry => entry.Info is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: false })
+                .SelectMany(static entry => FindUnserializedMembers(entry.Info)
+                    .Select(member => $"{(entry.Info.Type.IsGenericType ? entry.Path : entry.Info.Type.Name)}.{member}")),
+        ];
+        if (lost.Length > 0)
+        {
+            throw new ArgumentException($"A JSON round trip would lose {string.Join(", ", lost)}. Make each a public property with get and set, or "
+                + "mark it [JsonIgnore] if it does not need to be stored. Replace a tuple, or another type that you cannot change, "
+                + "with a record or a list.");
+        }
+    }
+
+    /// <summary>Describes the members that JSON restores correctly only for some values, each with its fix. Returns null if there are none.</summary>
+    public static string? FindWarnings(JsonTypeInfo state) =>
+        string.Join(' ', ReachableTypes([state]).Select(static entry => DescribeWarning(entry.Info, entry.Path))
+            .OfType<string>()) is { Length: > 0 } warnings ? warnings : null;
+
+    /// <summary>
+    /// Returns the instance fields of a class and of its base classes below <paramref name="stopAtBase"/>, except those marked [JsonIgnore].
+    /// </summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
+    public static IEnumerable<FieldInfo> StoredFields(Type type, Type? stopAtBase)
+    {
+        HashSet<string> ignored = new(StringComparer.OrdinalIgnoreCase);
+        List<FieldInfo> fields = [];
+        for (Type? currentType = type; currentType is not null && currentType != stopAtBase; currentType = currentType.BaseType)
+        {
+            ignored.UnionWith(
+                currentType.GetProperties(DeclaredMemberFlags).Where(IsIgnored).Select(static property => PropertyNameOf(property.Name)));
+            fields.AddRange(currentType.GetFields(DeclaredMemberFlags).Where(static field => !IsIgnored(field)));
+        }
+        return fields.Where(field => !ignored.Contains(PropertyNameOf(field.Name)));
+    }
+
+    public static bool IsStack(Type type) => TypeLayout.FindCollectionBaseType(type)?.Name.Contains("Stack", StringComparison.Ordinal) == true;
+
+    /// <summary>Returns the name of a type without its generic arity suffix.</summary>
+    public static string NameOf(Type type) => type.Name.Split('`')[0];
+
+    /// <summary>A resolver modifier that throws if an instance of a derived class would be serialized as its base class.</summary>
+    public static void RejectUndeclaredDerivedTypes(JsonTypeInfo info)
+    {
+        if (info.Kind != JsonTypeInfoKind.Object || info.Type.IsSealed)
+            return;
+        Action<object>? original = info.OnSerializing;
+        info.OnSerializing = value =>
+        {
+            if (value.GetType() != info.Type)
+            {
+                throw new NotSupportedException($"A {value.GetType().Name} would be deserialized as a {info.Type.Name}: "
+                    + $"give {info.Type.Name} a [JsonDerivedType] with a discriminator for it.");
+            }
+            original?.Invoke(value);
+        };
+    }
+
+    private static string? DescribeWarning(JsonTypeInfo info, string path)
+    {
+        if (info.Type == typeof(object))
+            return $"{path} is declared as object, which JSON deserializes as a JsonElement. Declare the type that it holds.";
+        if (info.Kind is not (JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary))
+            return null;
+        if (IsStack(info.Type))
+            return $"{path} is a stack, which JSON reverses. Use a List<T>.";
+        // A collection that does not derive from a .NET collection keeps its items in its own fields. Its type alone cannot show whether data is
+        // lost.
+        return TypeLayout.FindCollectionBaseType(info.Type) is { } collectionBase
+            && StoredFields(info.Type, collectionBase).FirstOrDefault() is { } field
+            ? $"JSON stores only the items of {NameOf(info.Type)}, and loses {path}.{PropertyNameOf(field.Name)}. "
+                + "Use a class that has the collection as a property."
+            : null;
+    }
+
+    private static IEnumerable<(Type Type, string Step)> ReferencedTypes(JsonTypeInfo info) =>
+    [
+        .. info.Properties.Where(static property => property is { Get: not null, CustomConverter: null, IsExtensionData: false })
+            .Select(static property => (property.PropertyType, $".{TypeLayout.NameOf(property)}")),
+        .. info.PolymorphismOptions?.DerivedTypes.Select(static derived => (derived.DerivedType, "")) ?? [],
+        .. (info.ElementType is { } element ? [element] : Type.EmptyTypes).Select(static type => (type, "[]")),
+    ];
+
+    private static List<string> FindUnserializedMembers(JsonTypeInfo info)
+    {
+        HashSet<string> covered = new(StringComparer.OrdinalIgnoreCase);
+        foreach (JsonPropertyInfo property in info.Properties)
+        {
+            if (property.AttributeProvider is MemberInfo member && (RoundTrips(property, info) || IsIgnored(member)))
+                covered.Add(PropertyNameOf(member.Name));
+        }
+        return [.. StoredFields(info.Type, null).Select(static field => PropertyNameOf(field.Name)).Where(name => !covered.Contains(name))];
+    }
+
+    public static bool RoundTrips(JsonPropertyInfo property, JsonTypeInfo owner) =>
+        property.Get is not null && (property.Set is not null || property.AssociatedParameter is not null || IsPopulatedInPlace(property, owner));
+
+    public static bool IsPopulatedInPlace(JsonPropertyInfo property, JsonTypeInfo owner) => JsonObjectCreationHandling.Populate
+        == (property.ObjectCreationHandling ?? owner.PreferredPropertyObjectCreationHandling ?? owner.Options.PreferredObjectCreationHandling);
+
+    private static bool IsIgnored(MemberInfo member) => member.GetCustomAttribute<JsonIgnoreAttribute>() is { Condition: JsonIgnoreCondition.Always };
+
+    // Maps a field to its property's name. Handles compiler-generated backing fields, and the prefixes "_" and "m_".
+    public static string PropertyNameOf(string name) => name switch
+    {
+        ['<', ..] => name[1..name.IndexOf('>', StringComparison.Ordinal)],
+        ['m', '_', ..] => name[2..],
+        _ => name.TrimStart('_'),
+    };
+}

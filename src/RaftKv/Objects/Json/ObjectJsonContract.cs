@@ -1,0 +1,126 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftKv.Objects;
+
+/// <summary>
+/// The metadata that a generated JSON context provides for a state and its commands. All objects with that context share one instance.
+/// </summary>
+internal sealed class ObjectJsonContract<TState>
+    where TState : class, new()
+{
+    private static readonly ConditionalWeakTable<Type, ObjectJsonContract<TState>> Cache = [];
+
+    private readonly ConcurrentDictionary<Type, TypeLayout> _layouts = new();
+
+    private ObjectJsonContract([DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type contextType)
+    {
+        ContextType = contextType;
+        if (contextType.GetProperty("Default", BindingFlags.Public | BindingFlags.Static)?.GetValue(null) is not JsonSerializerContext context)
+            throw new ArgumentException($"{ContextType.Name} is not a generated context. Make it partial, and add [JsonSerializable] for each type.");
+        JsonDefaultValueOmitter defaults = new();
+        JsonSerializerOptions full = new(context.Options)
+        {
+            UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+            TypeInfoResolver = context.WithAddedModifier(JsonRoundTripValidator.RejectUndeclaredDerivedTypes),
+        };
+        JsonSerializerOptions stored = new(full) { TypeInfoResolver = full.TypeInfoResolver.WithAddedModifier(defaults.ModifyTypeInfo) };
+        full.MakeReadOnly();
+        stored.MakeReadOnly();
+        FullStateTypeInfo = full.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
+            ? (JsonTypeInfo<TState>)state
+            : throw new ArgumentException(MissingTypeMessage(typeof(TState)));
+        StateTypeInfo = (JsonTypeInfo<TState>)stored.GetTypeInfo(typeof(TState));
+        List<JsonCommandType> commands = [];
+        foreach (PropertyInfo property in contextType.GetProperties(BindingFlags.Public | BindingFlags.Instance))
+        {
+            if (property.GetValue(context) is JsonTypeInfo { Type: { IsAbstract: false } type } && type.IsAssignableTo(typeof(ICommand<TState>)))
+                commands.Add(new JsonCommandType(property.Name, Encoding.UTF8.GetBytes(property.Name), stored.GetTypeInfo(type)));
+        }
+        if (commands.Count == 0)
+        {
+            throw new ArgumentException(
+                $"{ContextType.Name} has no command for {typeof(TState).Name}: add [JsonSerializable] to the context for each command type.");
+        }
+        (Commands, CommandsByType) =
+            ([.. commands], commands.DistinctBy(static entry => entry.Info.Type).ToDictionary(static entry => entry.Info.Type));
+        JsonTypeInfo[] roots = [StateTypeInfo, .. commands.Select(static command => command.Info)];
+        JsonRoundTripValidator.ThrowIfMembersLost(roots);
+        JsonTypeInfo[] types = [.. JsonRoundTripValidator.ReachableTypes(roots).Select(static entry => entry.Info)];
+        defaults.IsDisabled = types.Any(static owner => owner.Properties.Any(property => JsonRoundTripValidator.IsPopulatedInPlace(property, owner)
+            && owner.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? propertyInfo) && propertyInfo.Kind == JsonTypeInfoKind.Object));
+        Schema = new SchemaBuilder(full, defaults).Build(StateTypeInfo, commands.Select(static command => (command.Name, command.Info)));
+        SchemaBytes = Schema.Write();
+        bool hasConverters = types.Any(static info => info.Converter.GetType().Assembly != typeof(JsonConverter).Assembly
+            || info.Properties.Any(static property => property.CustomConverter is not null));
+        string? initialStateWarning = CheckInitialState(hasConverters);
+        SerializationWarnings = JsonRoundTripValidator.FindWarnings(StateTypeInfo) ?? initialStateWarning;
+    }
+
+    public Type ContextType { get; }
+
+    /// <summary>Serializes the state for storage, omitting empty values.</summary>
+    public JsonTypeInfo<TState> StateTypeInfo { get; }
+
+    /// <summary>Serializes the state including empty values.</summary>
+    public JsonTypeInfo<TState> FullStateTypeInfo { get; }
+
+    public JsonCommandType[] Commands { get; }
+
+    public Dictionary<Type, JsonCommandType> CommandsByType { get; }
+
+    public ObjectSchema Schema { get; }
+
+    public byte[] SchemaBytes { get; }
+
+    /// <summary>Warnings about members that a snapshot would not preserve, found before any command runs. Null if there are none.</summary>
+    public string? SerializationWarnings { get; }
+
+    /// <param name="contextType">A generated context. Trimming keeps its properties, which are the only list of its types.</param>
+    /// <exception cref="ArgumentException">The context lacks the state or the commands, or would not serialize all their members.</exception>
+    public static ObjectJsonContract<TState> Of([DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type contextType) =>
+        Cache.TryGetValue(contextType, out ObjectJsonContract<TState>? cached)
+            ? cached
+            : Cache.GetOrAdd(contextType, new ObjectJsonContract<TState>(contextType));
+
+    public StateFingerprint Fingerprint(TState state) => new(state, LayoutOf);
+
+    public string MissingTypeMessage(Type type) =>
+        $"{ContextType.Name} does not know {type.Name}: add [JsonSerializable(typeof({type.Name}))] to it.";
+
+    private TypeLayout LayoutOf(object value) =>
+        _layouts.GetOrAdd(value.GetType(), static (_, args) => new TypeLayout(args.value, args.Options), (value, StateTypeInfo.Options));
+
+    // Round-trips a new state. Throws only for states that release 4ad1ca47 also rejected. Any other state must still open, because it may have
+    // stored commands, so its problem is returned as a warning.
+    private string? CheckInitialState(bool hasConverters)
+    {
+        TState initial = new();
+        bool throwsOnFailure = StateTypeInfo.CreateObject is not null;
+        StateFingerprint original, full, stored;
+        try
+        {
+            (full, stored, original) = (FingerprintCopy(FullStateTypeInfo), FingerprintCopy(StateTypeInfo), Fingerprint(initial));
+        }
+        catch (Exception failure) when (failure is not OutOfMemoryException)
+        {
+            string reason = JsonFailureLocator.Explain(initial, FullStateTypeInfo, failure);
+            return throwsOnFailure ? throw new ArgumentException(reason, failure) : reason;
+        }
+        return throwsOnFailure && !hasConverters && original.FindLostComparers(full) is { } lostComparersMessage
+            ? throw new ArgumentException(lostComparersMessage)
+            : original.DescribeRoundTripLoss(stored);
+
+        StateFingerprint FingerprintCopy(JsonTypeInfo<TState> info) =>
+            Fingerprint(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(initial, info), info)!);
+    }
+}
+
+/// <summary>A command type, named after its property in the generated context.</summary>
+internal sealed record JsonCommandType(string Name, byte[] Utf8Name, JsonTypeInfo Info);

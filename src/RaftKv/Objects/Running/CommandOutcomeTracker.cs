@@ -1,0 +1,140 @@
+using RaftKv.Calls;
+using RaftKv.Transactions;
+
+namespace RaftKv.Objects;
+
+/// <summary>Reconciles the local outcomes of commands with those recorded in the store, and records the missing ones. Not thread-safe.</summary>
+/// <remarks>
+/// Replicas may disagree about whether a command throws. Any replica may record its outcomes, and the first record wins. A command has failed if it
+/// has a <see cref="CommandFailureRecord"/>. It has succeeded if it has no such record and the <see cref="CommandOutcomeWatermark"/> covers it.
+/// </remarks>
+internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLayout keys, ReplicaRoster roster, Action wake)
+{
+    private const int RecordsPerWrite = 64;
+    private const int RecordBytesMax = 192;
+    private const int IndexBytesMax = 3;
+    private const int PriorityRecorderMissesMax = 5;
+
+    // How long to let a replica with Declaration.IsPriorityRecorder record first. A replica that repeatedly misses this window gets no more head
+    // starts until it declares itself again.
+    private static readonly TimeSpan PriorityRecorderDelay = TimeSpan.FromMilliseconds(200);
+
+    private readonly BackgroundJob _recordJob = new(host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
+
+    // The state excludes the commands in both sets. _recordedFailures have a failure record. _failedLocally threw on this replica and have no record
+    // yet.
+    private readonly HashSet<CommandPosition> _recordedFailures = [];
+    private readonly HashSet<CommandPosition> _failedLocally = [];
+    private KeyValue? _lastEntry;
+    private long _awaitedRevision;
+    private long _lastWriteRevision;
+    private PeerReplicaInfo? _priorityRecorder;
+    private int _priorityRecorderMisses;
+
+    /// <summary>The revision up to which all outcomes are recorded in the store.</summary>
+    public long RecordedRevision { get; private set; }
+
+    /// <summary>The revision of the last entry with commands or a migration that the state includes; 0 for none.</summary>
+    public long LastRevision => _lastEntry?.ModRevision ?? 0;
+
+    /// <summary>
+    /// Whether this replica has outcomes to record. It leaves successes to other replicas unless one of its own callers depends on them.
+    /// </summary>
+    public bool HasWork =>
+        LastRevision > RecordedRevision && (_failedLocally.Count > 0 || _awaitedRevision > RecordedRevision || roster.IsPriorityRecorder);
+
+    /// <summary>Returns whether all outcomes up to a revision are recorded. If not, the replica records them as soon as it can.</summary>
+    public bool IsRecordedElseRequest(long revision)
+    {
+        _awaitedRevision = Math.Max(_awaitedRevision, revision);
+        return revision <= RecordedRevision;
+    }
+
+    /// <summary>Resets the outcomes when the replica loads a snapshot.</summary>
+    public void Reset(ObjectChangeBatch changes)
+    {
+        _recordedFailures.Clear();
+        _failedLocally.Clear();
+        (RecordedRevision, _lastEntry, _awaitedRevision, _lastWriteRevision) = (0, null, 0, 0);
+        MergeRecorded(changes, changes.Header?.Revision ?? 0, applied: 0);
+    }
+
+    /// <summary>Discards the outcomes up to a snapshot's revision, because the snapshot makes them final.</summary>
+    public void DiscardUpTo(long revision)
+    {
+        _recordedFailures.RemoveWhere(position => position.Revision <= revision);
+        _failedLocally.RemoveWhere(position => position.Revision <= revision);
+        RecordedRevision = Math.Max(RecordedRevision, revision);
+    }
+
+    /// <summary>Merges the outcomes that were recorded in the store.</summary>
+    /// <param name="changes">The changes that the replica is about to apply.</param>
+    /// <param name="snapshotRevision">The revision of the snapshot.</param>
+    /// <param name="applied">The revision that the state reflects.</param>
+    /// <returns>True if a recorded outcome contradicts the local one. The state must then be reloaded.</returns>
+    public bool MergeRecorded(ObjectChangeBatch changes, long snapshotRevision, long applied)
+    {
+        foreach (CommandPosition position in changes.Failures)
+        {
+            if (position.Revision > snapshotRevision && _recordedFailures.Add(position) && !_failedLocally.Remove(position)
+                && position.Revision <= applied)
+            {
+                ObjectLogMessages.Overruled(host.Logger, keys.Name, position.ToString());
+                return true;
+            }
+        }
+        RecordedRevision = Math.Max(snapshotRevision, changes.OutcomeWatermarkRevision ?? RecordedRevision);
+        return _failedLocally.Count > 0 && _failedLocally.Min(static position => position.Revision) <= RecordedRevision;
+    }
+
+    /// <summary>Called before the replica applies the commands or the migration of an entry.</summary>
+    public void BeginEntry(KeyValue entry) => _lastEntry = entry;
+
+    public bool HasFailed(CommandPosition position) => _recordedFailures.Count > 0 && _recordedFailures.Contains(position);
+
+    /// <summary>Excludes a command of the current entry that threw on this replica and has no failure record.</summary>
+    /// <returns>False if the command cannot be excluded, because its caller may have seen it succeed.</returns>
+    public bool TryMarkFailedLocally(CommandPosition position) =>
+        position.Revision > RecordedRevision && !keys.SkipsOutcomeRecord(_lastEntry!.Key.Span) && _failedLocally.Add(position);
+
+    /// <summary>Records this replica's outcomes, if that is due.</summary>
+    /// <param name="applied">The revision that the state reflects.</param>
+    /// <param name="checkpointRevision">The revision of the last checkpoint.</param>
+    public void RecordIfDue(long applied, long checkpointRevision)
+    {
+        if (!HasWork || !_recordJob.CanStart || applied < Volatile.Read(ref _lastWriteRevision))
+            return;
+        if (roster.FindPriorityRecorder() is var priorityRecorder && priorityRecorder != _priorityRecorder)
+            (_priorityRecorder, _priorityRecorderMisses) = (priorityRecorder, 0);
+        bool defersToOther = _priorityRecorder is not null && _priorityRecorderMisses < PriorityRecorderMissesMax;
+        // While another replica has a head start, settle only up to the checkpoint. If that replica is stalled, it resumes from the checkpoint, and
+        // would stall again on later settled commands.
+        long upTo = defersToOther && checkpointRevision > RecordedRevision ? checkpointRevision : applied;
+        List<Operation> puts = [];
+        long bytesLeft = host.PayloadBytesMax - (2 * RecordBytesMax);
+        foreach (IGrouping<long, CommandPosition> entry in _failedLocally.GroupBy(static position => position.Revision)
+            .OrderBy(static entry => entry.Key))
+        {
+            bytesLeft -= RecordBytesMax + (IndexBytesMax * entry.Count());
+            if (entry.Key <= upTo && puts.Count < RecordsPerWrite && (bytesLeft > 0 || puts.Count == 0))
+                puts.Add(CommandFailureRecord.CreatePut(host, keys, entry.Key, [.. entry.Select(static position => position.Index)]));
+            else
+                upTo = Math.Min(upTo, entry.Key - 1);
+        }
+        Compare noNewerOutcomes = Compare.ModRevision(keys.OutcomesFrom(RecordedRevision + 1)).Less(applied + 1);
+        // Guards against a diverged store. A member that missed a write has different revisions, and would record outcomes for the wrong commands.
+        Compare entryMatches = Compare.ModRevision(KeyRange.Single(_lastEntry!.Key)).Equal(LastRevision);
+        Transaction transaction = Transaction.When(entryMatches, noNewerOutcomes).Then([.. puts, CommandOutcomeWatermark.CreatePut(keys, upTo)]);
+        _recordJob.Start(() => RecordAsync(transaction, defersToOther));
+    }
+
+    // The transaction may lose to another replica's. Either way, this replica learns the outcomes by reading the store's changes.
+    private async Task RecordAsync(Transaction transaction, bool defersToOther)
+    {
+        if (defersToOther)
+            await Task.Delay(PriorityRecorderDelay, host.Node.Time).InPlace();
+        TransactionResult result = await host.TransactAsync(transaction).InPlace();
+        _priorityRecorderMisses += defersToOther && result.Succeeded ? 1 : 0;
+        Volatile.Write(ref _lastWriteRevision, result.Revision);
+    }
+}

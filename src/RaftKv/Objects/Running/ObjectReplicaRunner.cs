@@ -1,0 +1,395 @@
+using RaftKv.Diagnostics;
+using RaftKv.Node.Telemetry;
+
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Drives a replica when the store changes, when a query waits, and once a second. Steps run one at a time on the member's read threads. Application
+/// code therefore never blocks the store, the thread pool is not needed, and a simulation stays single-threaded.
+/// </summary>
+internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDisposable
+    where TState : class, new()
+{
+    /// <summary>The environment variable that lists objects to suspend. Operators use it when a command crashes the process.</summary>
+    private const string SuspendEnvironmentVariable = "RAFTKV_SUSPEND_OBJECTS";
+
+    private const int IdleTicksMin = 2;
+    private const int MemoryRetryTicks = 30;
+
+    // How long a query waits for the state's lock on the caller's thread before it is queued.
+    private static readonly TimeSpan CallerLockTimeout = TimeSpan.FromMilliseconds(1);
+
+    private readonly ObjectHostServices _host;
+    private readonly ObjectReplicaScheduler _scheduler;
+    private readonly ObjectKeyLayout _keys;
+    private readonly ObjectCodec<TState> _codec;
+    private readonly StoredObjectReader _reader;
+    private readonly BackgroundJob _deleteDeclarationJob;
+    private readonly string _name;
+    private readonly Action _step;
+    private readonly Lock _lock = new();
+
+    // The queued queries. None stays beyond its deadline.
+    private readonly List<PendingObjectCall<TState>> _queries = [];
+    private volatile TaskCompletionSource _nextChange;
+    private bool _isOpen;
+    private bool _isRunning;
+    private bool _hasWork;
+    private bool _isSending;
+    private volatile RaftKvException? _closeReason;
+    private volatile RaftKvException? _fault;
+
+    // The store's restart count at the fault. A state transfer replaces the store and may remove the cause, so it clears the fault.
+    private long _storeGenerationAtFault;
+
+    // The store's position at the last load attempt, used to decide whether a retry can succeed.
+    private (long Revision, (long, long, long) Landmark, long Tick) _lastLoadAttempt;
+    private long _lastRetryCheckTick;
+    private volatile SnapshotHeader? _storedHeader;
+
+    private long _tick;
+    private long _lastBusyTick;
+
+    // The tick at which a parked replica has work again; 0 while it is not parked.
+    private long _parkedUntilTick;
+
+    public ObjectReplicaRunner(ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec)
+    {
+        (_scheduler, _host, _keys, _codec, _name, _step) = (scheduler, scheduler.Host, keys, codec, keys.Name, Step);
+        _reader = new StoredObjectReader(_host.Reader, keys);
+        _nextChange = new TaskCompletionSource(_host.WaiterOptions);
+        _deleteDeclarationJob = new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
+        Replica = new ObjectReplica<TState>(scheduler, keys, codec, Wake);
+        scheduler.Add(this);
+        _ = StartAsync();
+    }
+
+    public string Name => _name;
+
+    public long Id => Replica.Roster.ReplicaId;
+
+    public int? LatestVersion => Fault is null || Replica.IsStalled ? Replica.Roster.LatestVersion : null;
+
+    public CommandSender<TState> Sender => Replica.Sender;
+
+    public ObjectReplica<TState> Replica { get; }
+
+    /// <inheritdoc cref="ReplicatedObject{TState}.Fault"/>
+    public RaftKvException? Fault => Volatile.Read(ref _storeGenerationAtFault) == _host.Signal.StoreGeneration ? _fault : null;
+
+    /// <summary>Completes when the state may have changed, or the replica has stopped.</summary>
+    public Task NextChange => _nextChange.Task;
+
+    /// <summary>
+    /// Runs a serializable query immediately if the state is available. Otherwise queues the query until the replica reaches its revision.
+    /// </summary>
+    public void Query(PendingObjectCall<TState> query)
+    {
+        bool isServing = _closeReason is null && _fault is null && _host.Node.Status is { StopReason: null, IsRebuilding: false };
+        if (query.Revision == 0 && isServing && Replica.TryQuery(query, CallerLockTimeout))
+            return;
+        if (query.StartedAt == 0)
+            query.StartedAt = _host.Node.Time.GetTimestamp();
+        Enqueue(query);
+    }
+
+    public void Dispose()
+    {
+        bool needsSnapshot = Fault is null && Replica.MaySnapshot && Replica.Snapshots.HasNewCommands;
+        if (!Close(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped }))
+            return;
+        new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.DeleteOwnDeclarationAsync);
+        // The function must not capture this replica, or it would keep the state in memory.
+        (ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec) = (_scheduler, _keys, _codec);
+        if (needsSnapshot)
+        {
+            scheduler.OnDisposed(
+                _name, token => SnapshotBeforeStopAsync(scheduler.Host, keys, () => new ObjectReplicaRunner<TState>(scheduler, keys, codec), token));
+        }
+    }
+
+    // Runs on the timer's thread, so that calls time out even while an Apply hangs.
+    public void Tick(long tick)
+    {
+        Volatile.Write(ref _tick, tick);
+        if (tick < Volatile.Read(ref _parkedUntilTick) && !Sender.HasCalls && !Replica.Roster.NeedsProbe)
+            return;
+        Replica.WarnIfCommandHangs();
+        Sender.FailTimedOutCalls(TimeoutError);
+        FailQueries(null, query => _host.Node.Time.GetElapsedTime(query.StartedAt) > _host.RequestTimeout);
+        Wake();
+    }
+
+    public Task SnapshotBeforeStopAsync(CancellationToken cancellationToken) => _closeReason is null && Fault is null && Replica.MaySnapshot
+        ? SnapshotBeforeStopAsync(_host, _keys, () => this, cancellationToken)
+        : Task.CompletedTask;
+
+    public ObjectFacts Describe() => Replica.Describe(_storedHeader) with { Fault = Fault?.Message };
+
+    public string GetCommandName(ReadOnlySpan<byte> command) => _codec.GetCommandName(command);
+
+    public Task<SerializedState> ReadJsonAsync(CancellationToken cancellationToken)
+    {
+        PendingObjectCall<TState, SerializedState> call = new(
+            null, (_, state) => SerializedState.Write(json => _codec.WriteJson(state, json)), _host.WaiterOptions)
+        {
+            Revision = Math.Max(1, _host.Signal.Revision),
+        };
+        call.RegisterCancellation(cancellationToken);
+        Query(call);
+        return call.Task;
+    }
+
+    private static async Task SnapshotBeforeStopAsync(
+        ObjectHostServices host, ObjectKeyLayout keys, Func<ObjectReplicaRunner<TState>> open, CancellationToken token)
+    {
+        TraceSuppressor.Suppress();
+        try
+        {
+            if (host.Node is { Leader: not null, Status.StopReason: null } && new StoredObjectReader(host.Reader, keys).HasCommandsToReplay())
+                await open().Replica.Snapshots.SnapshotAllCommandsAsync(token).InPlace();
+        }
+        catch (Exception failure)
+        {
+            // No failure of the object or its serializer may keep the store from closing.
+            ObjectLogMessages.Warned(
+                host.Logger, $"The object '{keys.Name}' stored no snapshot before it stopped, so its commands are kept and will be "
+                + "replayed at the next start.", failure);
+        }
+    }
+
+    private void Enqueue(PendingObjectCall<TState> query)
+    {
+        lock (_lock)
+            _queries.Add(query);
+        if (_closeReason is { } reason)
+            FailQueries(reason, static _ => true);
+        Wake();
+    }
+
+    private async Task StartAsync()
+    {
+        TraceSuppressor.Suppress();
+        try
+        {
+            await _host.WaitUntilOpenAsync().InPlace();
+            lock (_lock)
+                _isOpen = true;
+            Wake();
+        }
+        catch (Exception closed)
+        {
+            OnStoreClosed(closed);
+        }
+    }
+
+    public void Wake()
+    {
+        if (_host.Signal.CloseReason is { } closeReason)
+            OnStoreClosed(closeReason);
+        lock (_lock)
+        {
+            _hasWork = true;
+            if (_isRunning || !_isOpen || _closeReason is not null)
+                return;
+            (_isRunning, _hasWork) = (true, false);
+        }
+        _host.Node.ContinueRead(_step);
+    }
+
+    // Each step is queued separately, so that other reads are not starved.
+    private void Step()
+    {
+        bool isBehind = false;
+        try
+        {
+            if (Interlocked.Exchange(ref _parkedUntilTick, 0) != 0)
+                Replica.SkipTo(_scheduler.Unpark(this));
+            if (Fault is { } fault && !IsRetryDue(fault))
+                FailQueries(fault, static _ => true);
+            else if (_closeReason is null)
+                isBehind = Advance();
+        }
+        catch (RaftKvException unreadable)
+        {
+            // The store is being rebuilt or has stopped. The next change or tick retries.
+            FailQueries(unreadable, static _ => true);
+        }
+        catch (Exception fatal)
+        {
+            EnterFaultedState(fatal);
+        }
+        lock (_lock)
+        {
+            _isRunning = false;
+            isBehind |= _hasWork;
+        }
+        if (_closeReason is { } reason)
+            FailDelegatedSnapshots(reason);
+        if (isBehind)
+            Wake();
+    }
+
+    private bool Advance()
+    {
+        _fault = Fault;
+        Volatile.Write(ref _storeGenerationAtFault, _host.Signal.StoreGeneration);
+        if (_fault is { } fault && IsMemoryRetryDue(fault))
+            Replica.Retry();
+        if (!Replica.IsLoaded && !Replica.IsStalled)
+        {
+            _lastLoadAttempt = (_host.Signal.Revision, _reader.ReadRecoveryKeyRevisions(), Volatile.Read(ref _tick));
+            _storedHeader = _reader.ReadHeader();
+            if (Environment.GetEnvironmentVariable(SuspendEnvironmentVariable)?.Split(',').Contains(_name) == true)
+                throw new NotSupportedException($"The object is suspended by {SuspendEnvironmentVariable}. Restart without that variable to run it.");
+        }
+        bool hasChanged = Replica.ApplyStoreChanges();
+        if (!Replica.IsLoaded)
+        {
+            // Pause sending. A stalled replica resumes from a later snapshot, and would lose the results of new commands.
+            _isSending = false;
+            Sender.Pause();
+            FailQueries(_fault, _ => _fault is not null);
+            return false;
+        }
+        // Resume the sender before clearing the fault. Otherwise a caller could see no fault and still be rejected with it.
+        if (_fault is not null)
+            Sender.Resume();
+        _fault = null;
+        if (hasChanged)
+            NotifyChange();
+        Replica.StartDueWork();
+        StartSender();
+        long servedRevision = Replica.Upgrades.IsReadyToServe ? Replica.AppliedRevision : 0;
+        List<PendingObjectCall<TState>> ready = TakeQueries(query => query.Revision <= servedRevision && !Replica.MustDefer(query));
+        foreach (PendingObjectCall<TState> query in ready)
+        {
+            if (!query.IsCompleted && !Replica.TryQuery(query, Timeout.InfiniteTimeSpan))
+                Enqueue(query);
+        }
+        ParkIfIdle(isBusy: hasChanged || ready.Count > 0);
+        return Replica.AppliedRevision < _host.Signal.Revision;
+    }
+
+    private void StartSender()
+    {
+        if (!_isSending && Replica.Upgrades.IsReadyToServe)
+        {
+            _isSending = true;
+            Sender.Start();
+        }
+        else if (_isSending && !Replica.Upgrades.IsReadyToServe)
+        {
+            // The replica started while the store rejected writes, and confirms its replay only now.
+            _isSending = false;
+            Sender.Pause();
+        }
+        if (_closeReason is { } reason)
+            Sender.Stop(reason);
+    }
+
+    private void ParkIfIdle(bool isBusy)
+    {
+        long tick = Volatile.Read(ref _tick);
+        if (isBusy || Sender.HasCalls || _lastBusyTick == 0)
+            _lastBusyTick = tick;
+        if (tick - _lastBusyTick < IdleTicksMin || Replica.AppliedRevision < _host.Signal.Revision)
+            return;
+        long idleTicks = (long)Math.Min(Replica.TimeUntilWorkDue.TotalSeconds, int.MaxValue);
+        lock (_lock)
+        {
+            if (idleTicks < IdleTicksMin || _queries.Count > 0 || _hasWork)
+                return;
+        }
+        Volatile.Write(ref _parkedUntilTick, tick + idleTicks);
+        _scheduler.Park(this, Replica.AppliedRevision, Replica.StoreGenerationAtLoad);
+    }
+
+    // A snapshot, a skipped command, repaired keys or freed memory can resolve a fault. Checks for that at most once a second.
+    private bool IsRetryDue(RaftKvException fault)
+    {
+        long tick = Volatile.Read(ref _tick);
+        if (Interlocked.Exchange(ref _lastRetryCheckTick, tick) == tick)
+            return false;
+        return Replica.IsStalled || IsMemoryRetryDue(fault)
+            || (_lastLoadAttempt.Revision != _host.Signal.Revision
+                && (fault.InnerException is InvalidDataException { InnerException: null }
+                    || _lastLoadAttempt.Landmark != _reader.ReadRecoveryKeyRevisions()));
+    }
+
+    private bool IsMemoryRetryDue(RaftKvException fault) =>
+        fault.GetBaseException() is OutOfMemoryException && Volatile.Read(ref _tick) - _lastLoadAttempt.Tick >= MemoryRetryTicks;
+
+    private void EnterFaultedState(Exception cause)
+    {
+        string message = $"The object '{_name}' has stopped on this replica; the store still runs. {cause.Message}";
+        bool isNewFault = _fault?.Message != message;
+        ObjectFaultRegistry.Add(cause, () => Fault is not null && _closeReason is null);
+        RaftKvException fault = _fault = new RaftKvException(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Faulted };
+        _isSending = false;
+        Replica.Unload();
+        FailPendingCalls(fault);
+        FailDelegatedSnapshots(fault);
+        // A stalled replica keeps its declaration. The declaration requests a snapshot, and blocks further commands that the replica cannot read.
+        if (!Replica.IsStalled && _deleteDeclarationJob.CanStart)
+            _deleteDeclarationJob.Start(Replica.Roster.DeleteOwnDeclarationAsync);
+        if (isNewFault)
+            ObjectLogMessages.Stopped(_host.Logger, message, cause);
+    }
+
+    private void OnStoreClosed(Exception reason) => Close(reason as RaftKvException
+        ?? new RaftKvException("The store was closed.", WriteOutcome.NotApplied, null, reason) { Error = RaftKvError.Stopped });
+
+    private bool Close(RaftKvException reason)
+    {
+        if (Interlocked.CompareExchange(ref _closeReason, reason, null) is not null)
+            return false;
+        _scheduler.Remove(this);
+        FailPendingCalls(reason);
+        FailDelegatedSnapshots(reason);
+        return true;
+    }
+
+    private void FailDelegatedSnapshots(RaftKvException reason) =>
+        Replica.Snapshots.CompleteDelegatedCalls(CommandSender<TState>.CopyError(reason, WriteOutcome.Unknown));
+
+    private void FailPendingCalls(RaftKvException reason)
+    {
+        Sender.Stop(reason);
+        FailQueries(reason, static _ => true);
+        NotifyChange();
+    }
+
+    private RaftKvException TimeoutError() => _host.Node.Status.StopReason is { } notOpen
+        ? CommandSender<TState>.CopyError(notOpen, WriteOutcome.NotApplied)
+        : new RaftKvException($"The deadline passed while the object '{_name}' waited for a leader or for earlier commands.", WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.Timeout,
+        };
+
+    private void FailQueries(RaftKvException? reason, Predicate<PendingObjectCall<TState>> predicate)
+    {
+        foreach (PendingObjectCall<TState> query in TakeQueries(predicate))
+            query.CompleteWith(reason is null ? TimeoutError() : CommandSender<TState>.CopyError(reason, WriteOutcome.NotApplied));
+    }
+
+    private List<PendingObjectCall<TState>> TakeQueries(Predicate<PendingObjectCall<TState>> predicate)
+    {
+        List<PendingObjectCall<TState>> taken = [];
+        lock (_lock)
+        {
+            int keptCount = 0;
+            for (int i = 0; i < _queries.Count; i++)
+            {
+                if (predicate(_queries[i]))
+                    taken.Add(_queries[i]);
+                else
+                    _queries[keptCount++] = _queries[i];
+            }
+            _queries.RemoveRange(keptCount, _queries.Count - keptCount);
+        }
+        return taken;
+    }
+
+    private void NotifyChange() => Interlocked.Exchange(ref _nextChange, new TaskCompletionSource(_host.WaiterOptions)).SetResult();
+}

@@ -1,0 +1,370 @@
+using System.Collections.Concurrent;
+using RaftKv.Calls;
+using RaftKv.Raft;
+
+namespace RaftKv.Objects;
+
+/// <summary>Takes a replica's snapshots, checks those of other replicas, and deletes the entries that they replace. Not thread-safe.</summary>
+internal sealed class ObjectSnapshotManager<TState>(
+    ObjectHostServices host, ObjectKeyLayout keys, ObjectCodec<TState> codec, RebuildableObjectState<TState> state, ReplicaRoster roster,
+    CommandSender<TState> sender,
+    ObjectWarningTracker warnings, Action wake)
+    where TState : class, new()
+{
+    private const int CheckpointsMax = 4;
+
+    private readonly StoredObjectReader _reader = new(host.Reader, keys);
+    private readonly SnapshotWriter _writer = new(host, keys);
+    private readonly SnapshotSchedule _schedule = new(host.Node.Time, host.RequestTimeout);
+    private readonly BackgroundJob _storeJob = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
+    private readonly BackgroundJob _compareJob = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
+    private readonly ReplicaStateHashComparer _hashComparer = new(host.Node.Time);
+    private readonly SnapshotReplicaSelector _replicaSelector = new(host, roster);
+    private readonly BackgroundJob _deleteJob = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
+
+    // This replica's state hashes at the checkpoints whose snapshots are not stored yet.
+    private readonly List<Checkpoint> _checkpoints = [];
+
+    // Snapshot calls that wait for another replica to store the snapshot, because this build would drop some of the state's data.
+    private readonly ConcurrentDictionary<PendingObjectCall<TState>, (long Revision, string Reason)> _delegatedCalls = new();
+    private Checkpoint? _mismatchedCheckpoint;
+    private bool _hasSentSinceCheckpoint;
+    private long _checkpointBytes;
+
+    // When the replica applied the first checkpoint after the newest snapshot.
+    private long _oldestPendingCheckpointAt;
+
+    // The revision of the last command before this replica's last request for a snapshot.
+    private long _requestedRevision;
+
+    // When the last check for chunks of failed snapshots ran, and the revision of the newest such chunk then. Null if no check is pending.
+    private (long Since, long Newest)? _orphanChunkCheck;
+
+    public StartupReplayVerifier ReplayVerification { get; } = new(host, roster);
+
+    /// <summary>The newest snapshot that this replica has seen.</summary>
+    public SnapshotHeader? Header { get; private set; }
+
+    /// <summary>The revision of the last checkpoint that took effect.</summary>
+    public long LastCheckpointRevision { get; private set; }
+
+    /// <summary>When this replica saw the newest snapshot being stored. Null if it has only loaded snapshots.</summary>
+    public long? StoredAt { get; private set; }
+
+    /// <summary>How long <see cref="StartDueWork"/> has nothing to do, unless the object's keys change.</summary>
+    public TimeSpan TimeUntilWorkDue => _storeJob.IsRunning || _deleteJob.IsRunning || _schedule.HasPendingTruncations || !_delegatedCalls.IsEmpty
+        || _orphanChunkCheck is not null
+        ? TimeSpan.Zero
+        : TimeSpan.FromTicks(Math.Min(_schedule.TimeUntilSnapshot(isLeader: true).Ticks, TimeUntilComparison.Ticks));
+
+    // A comparison is useful only if there are other replicas, and this one can store the resulting snapshot.
+    private TimeSpan TimeUntilComparison =>
+        roster.Current.Others.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _hashComparer.TimeUntilDue;
+
+    // Whether any replica is likely to be able to store this state.
+    private bool CanStoreSnapshot => !warnings.Has(ObjectWarningKind.Serialization) && host.FreeBytes > (Header?.Length ?? 0)
+        && (state.UnknownPropertyPaths.Count == 0 || roster.Current.Others.Any(static other => other.ExtraPropertyPath is not null));
+
+    // Whether a checkpoint has produced no snapshot for a long time. The preferred replica may be unable to store one.
+    private bool HasFailedCheckpoint =>
+        LastCheckpointRevision > (Header?.Revision ?? 0)
+            && host.Node.Time.GetElapsedTime(Volatile.Read(ref _oldestPendingCheckpointAt)) > host.RequestTimeout;
+
+    /// <summary>Completes when a snapshot is stored, by the preferred replica or else by this one. Thread-safe.</summary>
+    /// <param name="previousCheckpoint">See <see cref="ObjectLogEntry.PreviousCheckpoint"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async Task SnapshotAsync(long previousCheckpoint, CancellationToken cancellationToken)
+    {
+        // An automatic snapshot starts from a current state. For a call, the request's entry first brings this replica up to date.
+        if (!HasFailedCheckpoint && !warnings.BlocksSnapshots
+            && (previousCheckpoint == ObjectLogEntry.UnconditionalCheckpoint ? _replicaSelector.HasCandidates : _replicaSelector.PrefersOtherReplica))
+        {
+            await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequest, cancellationToken).InPlace();
+            if (HasNewCommands && _replicaSelector.PrefersOtherReplica
+                && await _replicaSelector.WaitForSnapshotAsync(Volatile.Read(ref _requestedRevision), cancellationToken).InPlace())
+            {
+                return;
+            }
+        }
+        await WriteControlEntryAsync(previousCheckpoint, cancellationToken).InPlace();
+    }
+
+    /// <summary>Completes when a snapshot includes all commands so far. Thread-safe.</summary>
+    /// <remarks>Replicas that stop together share one snapshot. Otherwise the slowest would still be writing when the quorum ends.</remarks>
+    public async Task SnapshotAllCommandsAsync(CancellationToken cancellationToken)
+    {
+        await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequest, cancellationToken).InPlace();
+        (long lastCommandRevision, long checkpointRevision) = (Volatile.Read(ref _requestedRevision), LastCheckpointRevision);
+        if (HasFailedCheckpoint
+            || (lastCommandRevision > checkpointRevision && !_replicaSelector.PrefersOtherReplica && roster.FindWithExtraProperty() is null))
+            await WriteControlEntryAsync(checkpointRevision, cancellationToken).InPlace();
+        if (!await _replicaSelector.WaitForSnapshotAsync(lastCommandRevision, cancellationToken).InPlace())
+            await WriteControlEntryAsync(ObjectLogEntry.UnconditionalCheckpoint, cancellationToken).InPlace();
+    }
+
+    /// <inheritdoc cref="StartupReplayVerifier.Advance"/>
+    public bool ConfirmReplay(long applied) => ReplayVerification.Advance(
+        applied, _schedule.LastCommandRevision, Header?.Revision ?? 0, !CanStoreSnapshot
+            ? null
+            : LastCheckpointRevision > ReplayVerification.AwaitedRevision ? _checkpointBytes : 0);
+
+    // Writes an entry without commands. For a checkpoint that takes effect, it completes when the snapshot is stored.
+    private Task<bool> WriteControlEntryAsync(long previousCheckpoint, CancellationToken cancellationToken)
+    {
+        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, host.WaiterOptions) { Revision = previousCheckpoint };
+        call.RegisterCancellation(cancellationToken);
+        sender.Add(call);
+        return call.Task;
+    }
+
+    /// <summary>Whether any command is newer than the current snapshot. Thread-safe.</summary>
+    public bool HasNewCommands => _schedule.LastCommandRevision > (Header?.Revision ?? 0);
+
+    /// <summary>Called after the state was loaded from a snapshot or newly created.</summary>
+    public void OnLoaded(SnapshotHeader? header)
+    {
+        if (_mismatchedCheckpoint is { } local && local.Revision == header?.Revision && local.Compare(state.Value) is { } difference)
+            ReportDivergence(header, difference);
+        _checkpoints.Clear();
+        _hashComparer.Reset();
+        _schedule.Reset(header?.Revision ?? 0);
+        (_mismatchedCheckpoint, Header, LastCheckpointRevision) = (null, header, header?.Revision ?? 0);
+        _orphanChunkCheck = _reader.ReadOrphanChunkRevision() is > 0 and var newestChunkRevision
+            ? (host.Node.Time.GetTimestamp(), newestChunkRevision)
+            : null;
+        if (header is not null)
+            _schedule.OnSnapshot(header);
+    }
+
+    public void OnCommands(KeyValue entry, bool isLocal)
+    {
+        _hasSentSinceCheckpoint |= isLocal;
+        if (_hasSentSinceCheckpoint)
+            _writer.OnLocalEntry();
+        _schedule.OnCommands(entry);
+        _replicaSelector.OnCommands(entry.ModRevision, keys.ParseEntryId(entry.Key.Span));
+        _hashComparer.OnCommands(entry.ModRevision);
+    }
+
+    public void OnRollback(long replayedBytes) => _schedule.OnRollback(replayedBytes);
+
+    /// <summary>Called when any replica has stored a snapshot.</summary>
+    /// <returns>True if the snapshot may differ from this replica's state at that checkpoint. The replica must then load the snapshot.</returns>
+    public bool OnStored(SnapshotHeader header)
+    {
+        if (header.Revision == Header?.Revision)
+            return false;
+        Checkpoint? local = _checkpoints.Find(checkpoint => checkpoint.Revision == header.Revision);
+        _checkpoints.RemoveAll(checkpoint => checkpoint.Revision <= header.Revision);
+        _schedule.OnSnapshot(header);
+        StoredAt = host.Node.Time.GetTimestamp();
+        warnings.Set(ObjectWarningKind.NoSpace, null);
+        if (local is null || !local.Hash.Span.SequenceEqual(header.Hash.Span))
+        {
+            _mismatchedCheckpoint = local;
+            return true;
+        }
+        // The snapshot matches this build's own bytes, so it has no values that this build would drop.
+        state.UnknownPropertyPaths.Clear();
+        _hashComparer.OnStatesEqual(header.Revision);
+        Header = header;
+        return false;
+    }
+
+    /// <summary>Applies a checkpoint. The replica that wrote it stores the snapshot.</summary>
+    /// <param name="entry">The checkpoint.</param>
+    /// <param name="count">The number of entries so far, including this one.</param>
+    /// <param name="call">The checkpoint's call, if this replica wrote it.</param>
+    /// <param name="isLoading">Whether the replica is replaying the log. State comparisons are skipped then, because they are in the past.</param>
+    /// <returns>
+    /// The action that finishes the call once the earlier outcomes are recorded. It receives the revision that the replica has reached.
+    /// </returns>
+    public Action<long>? Apply(ObjectLogEntry entry, long count, PendingObjectCall<TState>? call, bool isLoading)
+    {
+        KeyValue pair = entry.StoredPair!;
+        if (entry.PreviousCheckpoint == ObjectLogEntry.SnapshotRequest)
+            ApplySnapshotRequest(isLocal: call is not null);
+        else if (entry.PreviousCheckpoint <= ObjectLogEntry.HashRequest && !isLoading)
+            _hashComparer.Apply(entry, () => codec.WriteState(state.Value));
+        if (entry.PreviousCheckpoint != ObjectLogEntry.UnconditionalCheckpoint && entry.PreviousCheckpoint != LastCheckpointRevision)
+            return call is null ? null : _ => call.Complete();
+        if (LastCheckpointRevision == (Header?.Revision ?? 0))
+            Volatile.Write(ref _oldestPendingCheckpointAt, host.Node.Time.GetTimestamp());
+        (LastCheckpointRevision, _hasSentSinceCheckpoint, _hashComparer.HasMismatch) = (pair.ModRevision, false, false);
+        _schedule.OnCheckpoint();
+        _orphanChunkCheck ??= (host.Node.Time.GetTimestamp(), 0);
+        if (state.TrySerializeAndReload(checksDeterminism: call is not null, out Exception? failure) is not var (bytes, compare))
+        {
+            string warning = $"The state of the object '{keys.Name}' cannot be serialized, so no snapshot is stored and its commands accumulate: "
+                + $"{failure!.Message}";
+            warnings.Set(ObjectWarningKind.Serialization, warning, failure);
+            return call is null ? null : _ => call.CompleteWith(new InvalidOperationException(warning, failure));
+        }
+        warnings.Set(ObjectWarningKind.Serialization, null);
+        _checkpointBytes = bytes.Length;
+        _checkpoints.Add(new Checkpoint(pair.ModRevision, bytes.Hash, compare));
+        _checkpoints.RemoveRange(0, Math.Max(0, _checkpoints.Count - CheckpointsMax));
+        if (call is null)
+        {
+            long id = keys.ParseEntryId(pair.Key.Span);
+            if (entry.PreviousCheckpoint == ObjectLogEntry.UnconditionalCheckpoint
+                && roster.Current.Others.Any(other => other.LacksLocalProperty && other.Declaration.HasSentEntry(id)))
+                _schedule.Request();
+            return null;
+        }
+        // The checkpoint was already in flight when the replica began to wait for a confirmation of its replay.
+        if (ReplayVerification.AwaitedRevision > 0)
+            return _ => call.CompleteWith(AbandonedError("this replica is waiting for another replica's state"));
+        if (FindDataLoss() is { } dataLossReason)
+        {
+            return roster.FindWithExtraProperty() is null
+                ? _ => call.CompleteWith(new InvalidOperationException(dataLossReason))
+                : _ => _delegatedCalls[call] = (pair.ModRevision, dataLossReason);
+        }
+        SnapshotHeader header =
+            new() { Revision = pair.ModRevision, EntryCount = count, Length = bytes.Length, Hash = bytes.Hash, Version = state.Version };
+        long knownRevision = Header?.Revision ?? 0;
+        return applied => _ = StoreAsync(pair, header, bytes, applied, current => CheckBeforeCommit(current, knownRevision), call);
+    }
+
+    /// <summary>Writes a checkpoint, or deletes old entries and chunks, if that is due.</summary>
+    public void StartDueWork()
+    {
+        _replicaSelector.OnSnapshot(Header?.Revision ?? 0);
+        bool isLeader = host.Node.Status.Raft.Role == Role.Leader;
+        bool isDue = (_hasSentSinceCheckpoint && _schedule.IsLogLong(host.FreeBytes)) || _schedule.TimeUntilSnapshot(isLeader) <= TimeSpan.Zero
+            || (!warnings.BlocksSnapshots && (_hashComparer.HasMismatch || IsSnapshotAwaited(roster.Current.StalledAtRevision)))
+            || (HasNewCommands && LastCheckpointRevision < host.GetPendingErasureRevision());
+        string? dataLossReason = isDue || state.UnknownPropertyPaths.Count > 0 || warnings.Has(ObjectWarningKind.UnknownProperties)
+            ? FindDataLoss()
+            : null;
+        // No warning is needed while a reachable replica with a fuller schema takes the snapshots.
+        bool canSnapshotWithoutLoss = dataLossReason is null
+            || (roster.FindWithExtraProperty() is { LacksLocalProperty: false } other && !roster.IsUnreachable(other.Declaration.MemberId));
+        warnings.Set(ObjectWarningKind.UnknownProperties, canSnapshotWithoutLoss ? null : dataLossReason);
+        if (isDue && (dataLossReason is null || (canSnapshotWithoutLoss && _hashComparer.HasMismatch)) && _storeJob.CanStart)
+            _storeJob.Start(() => SnapshotAsync(dataLossReason is null ? LastCheckpointRevision : ObjectLogEntry.UnconditionalCheckpoint, default));
+        if (TimeUntilComparison <= (isLeader ? TimeSpan.Zero : -SnapshotSchedule.FollowerDelay) && _compareJob.CanStart)
+            _compareJob.Start(CompareAsync);
+        if (_deleteJob.CanStart && _schedule.TakeDueTruncationRevision(isLeader, host.GetPendingErasureRevision() > 0) is > 0 and var revision)
+            _deleteJob.Start(() => _writer.TruncateAsync(revision));
+        if (_deleteJob.CanStart && _orphanChunkCheck is var (since, newestChunkRevision)
+            && host.Node.Time.GetElapsedTime(since) >= host.RequestTimeout)
+            DeleteOrphanChunks(newestChunkRevision);
+        if (!_delegatedCalls.IsEmpty)
+            CompleteDelegatedCalls(null);
+    }
+
+    /// <summary>Completes the calls that wait for another replica's snapshot, once it is stored or they have timed out. Thread-safe.</summary>
+    /// <param name="reason">If not null, all remaining calls fail with this error.</param>
+    public void CompleteDelegatedCalls(RaftKvException? reason)
+    {
+        foreach ((PendingObjectCall<TState> call, (long revision, string dataLossReason)) in _delegatedCalls.OrderBy(
+            static waiting => waiting.Value.Revision))
+        {
+            bool isStored = Header?.Revision >= revision;
+            bool isFinished = reason is not null || isStored || host.Node.Time.GetElapsedTime(call.StartedAt) > host.RequestTimeout;
+            if (isFinished && _delegatedCalls.TryRemove(call, out _))
+                call.CompleteWith(isStored ? null : reason ?? (Exception)new InvalidOperationException(dataLossReason));
+        }
+    }
+
+    private void ApplySnapshotRequest(bool isLocal)
+    {
+        if (isLocal)
+            Volatile.Write(ref _requestedRevision, _schedule.LastCommandRevision);
+        else if (_schedule.LastCommandRevision > LastCheckpointRevision && !warnings.BlocksSnapshots && !_replicaSelector.PrefersOtherReplica)
+            _schedule.Request();
+    }
+
+    // Whether a stalled replica still needs a snapshot. A checkpoint is not enough, because its writer may be slow or have stopped.
+    private bool IsSnapshotAwaited(long stalledAt) =>
+        stalledAt > (Header?.Revision ?? 0) && stalledAt <= _schedule.LastCommandRevision && stalledAt > (_reader.ReadHeader()?.Revision ?? 0);
+
+    private async Task CompareAsync()
+    {
+        await WriteControlEntryAsync(ObjectLogEntry.HashRequest, default).InPlace();
+        if (_hashComparer.Hash is { } hash)
+            await WriteControlEntryAsync(hash, default).InPlace();
+    }
+
+    // If no chunk was added for a whole request timeout, the writer is assumed to have stopped.
+    private void DeleteOrphanChunks(long previousChunkRevision)
+    {
+        long newestChunkRevision = _reader.ReadOrphanChunkRevision();
+        _orphanChunkCheck = newestChunkRevision == 0 ? null : (host.Node.Time.GetTimestamp(), newestChunkRevision);
+        if (newestChunkRevision > 0 && newestChunkRevision == previousChunkRevision)
+            _deleteJob.Start(() => _writer.DeleteOrphanChunksAsync(0, newestChunkRevision));
+    }
+
+    // Returns why a snapshot by this build would lose data, or null if it would not.
+    private string? FindDataLoss() => state.UnknownPropertyPaths.Count > 0
+        ? $"The stored state of the object '{keys.Name}' has values for {string.Join(", ", state.UnknownPropertyPaths)}, which this build does not "
+            + "have. To preserve those values, this replica stores no snapshot, so commands accumulate. Deploy a build with those properties, and "
+            + "clear them in a migration before you remove them."
+        : roster.FindWithExtraProperty() is { } other
+            ? $"This replica stores no snapshot of the object '{keys.Name}', because the replica on member {other.Declaration.MemberId} has "
+                + $"{other.ExtraPropertyPath} and this build does not. Finish the rollout, or remove that member if it is gone."
+            : null;
+
+    // Called on any thread, just before the snapshot is committed. Throws if the snapshot could now lose another build's data.
+    private void CheckBeforeCommit(SnapshotHeader? current, long knownRevision)
+    {
+        ObjectSchema? stored = roster.Refresh().StoredSchema;
+        if (roster.FindWithExtraProperty() is not null
+            || ((current?.Revision ?? 0) != knownRevision && codec.Schema is { } local && stored?.FindMemberUnknownTo(local) is not null))
+        {
+            throw AbandonedError("another build changed the object meanwhile");
+        }
+    }
+
+    private RaftKvException AbandonedError(string reason) =>
+        new($"The snapshot of the object '{keys.Name}' was abandoned, because {reason}; try again.", WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.Busy,
+        };
+
+    private async Task StoreAsync(
+        KeyValue checkpoint, SnapshotHeader header, SerializedState bytes, long applied, Action<SnapshotHeader?> validate,
+        PendingObjectCall<TState> call)
+    {
+        try
+        {
+            if (!_writer.HasRoomFor(bytes))
+                (header, bytes) = (header with { IsCompressed = true }, await CompressAsync(bytes).InPlace());
+            await _writer.WriteAsync(checkpoint, header, bytes, applied, validate).InPlace();
+        }
+        catch (Exception failure)
+        {
+            call.Failure = failure;
+        }
+        call.Complete();
+    }
+
+    // Compression is a last resort, because release 4ad1ca47 cannot read it. It is used only if every member responds to the probe, which that
+    // release never does.
+    private async Task<SerializedState> CompressAsync(SerializedState bytes)
+    {
+        bool allSupportCompression = (await roster.ProbeAndPruneAsync().InPlace()).Values.All(static response => response is not null);
+        await new ReadThreadAwaitable(host.Node, default);
+        if (allSupportCompression && bytes.Compress() is var compressed && _writer.HasRoomFor(compressed))
+            return compressed;
+        string warning = $"The store has no room for a snapshot of the object '{keys.Name}' ({bytes.Length} bytes), so its commands are kept. "
+            + "Raise StoreBytesMax, or delete other keys and compact.";
+        warnings.Set(ObjectWarningKind.NoSpace, warning);
+        throw new RaftKvException(warning, WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
+    }
+
+    private void ReportDivergence(SnapshotHeader header, StateDifference difference)
+    {
+        // Until this replica is declared as running, it serves no calls, and an older build may legitimately reset properties that it lacks.
+        if (roster.Current.Local is { StalledAtRevision: 0 } declared && declared.StoredAtRevision <= header.StoredAtRevision)
+            warnings.ReportDivergence($"another replica had a different state at revision {header.Revision}, in {difference.Path}, "
+                + "and this replica has adopted that state");
+        else if (ReplayVerification.ExpectsEqualState)
+            warnings.ReportDivergence(
+                $"replaying the stored commands changed {difference.Path}, so this replica has adopted a running replica's state");
+    }
+
+    private sealed record Checkpoint(long Revision, ReadOnlyMemory<byte> Hash, Func<TState, StateDifference?> Compare);
+}

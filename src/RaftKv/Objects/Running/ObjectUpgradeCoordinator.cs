@@ -1,0 +1,100 @@
+namespace RaftKv.Objects;
+
+/// <summary>Keeps a replica's declaration stored, and migrates the state once every replica supports the new version. Not thread-safe.</summary>
+/// <param name="host">The store.</param>
+/// <param name="name">The object's name.</param>
+/// <param name="roster">The declarations.</param>
+/// <param name="sender">Writes the migration's entry.</param>
+/// <param name="targetVersion">See <see cref="IVersionedState.TargetVersion"/>.</param>
+/// <param name="wake">Schedules another step of the replica.</param>
+internal sealed class ObjectUpgradeCoordinator<TState>(
+    ObjectHostServices host, string name, ReplicaRoster roster, CommandSender<TState> sender, int targetVersion, Action wake)
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+
+    private readonly BackgroundJob _declareJob = new(host, name, "declare what this replica knows", RetryDelay, wake);
+    private readonly BackgroundJob _migrateJob = new(host, name, "migrate its state", RetryDelay);
+    private readonly BackgroundJob _probeJob = new(host, name, "delete the declarations of ended replicas", RetryDelay);
+    private volatile bool _hasTriedToDeclare;
+    private volatile bool _hasTriedToMigrate;
+    private bool? _dryRunSucceeded;
+    private bool _isReplayConfirmed;
+
+    /// <summary>
+    /// Whether the first attempts to declare the replica and to migrate have finished. Commands and linearizable queries wait until then.
+    /// </summary>
+    /// <remarks>After a stall, they wait again until the declaration is updated, because it stops older builds from storing snapshots.</remarks>
+    public bool IsReadyToServe
+    {
+        get => field && _isReplayConfirmed && (roster.Current.Local is not { StalledAtRevision: > 0 } || host.Proposer.RefusesPuts);
+        private set;
+    }
+
+    public bool HasWork { get; private set; } = true;
+
+    /// <summary>Called when a migration in the log has thrown. The migration is not retried until a restart.</summary>
+    public void OnMigrationFailed() => _dryRunSucceeded = false;
+
+    /// <summary>Keeps the declarations up to date. A stalled replica does this too.</summary>
+    public void UpdateDeclarations()
+    {
+        if (!roster.IsDeclarationCurrent && _declareJob.CanStart)
+            _declareJob.Start(DeclareAsync);
+        if (roster.NeedsProbe && _probeJob.CanStart && !_migrateJob.IsRunning)
+            _probeJob.Start(roster.ProbeAndPruneAsync);
+    }
+
+    /// <param name="version">The version of the state.</param>
+    /// <param name="dryRun">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
+    /// <param name="isReplayConfirmed">Whether the <see cref="StartupReplayVerifier"/> lets the replica proceed.</param>
+    public void StartDueWork(int version, Func<int, bool> dryRun, bool isReplayConfirmed)
+    {
+        _isReplayConfirmed = isReplayConfirmed;
+        if (!isReplayConfirmed)
+        {
+            HasWork = true;
+            UpdateDeclarations();
+            return;
+        }
+        // Read the flags first. If an attempt has finished, its effects are then visible to the reads below.
+        (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
+        bool isDeclared = roster.IsDeclarationCurrent;
+        bool isMigrationDue = version < targetVersion && _dryRunSucceeded != false;
+        bool mayMigrate = isMigrationDue && isDeclared && hasTriedToDeclare && roster.FindIncompatibility(roster.Current, targetVersion) is null
+            && (_dryRunSucceeded ??= dryRun(targetVersion));
+        if (mayMigrate && _migrateJob.CanStart)
+            _migrateJob.Start(MigrateAsync);
+        UpdateDeclarations();
+        if (hasTriedToDeclare && (!mayMigrate || hasTriedToMigrate))
+            IsReadyToServe = true;
+        HasWork = !IsReadyToServe || !isDeclared || isMigrationDue || roster.NeedsProbe;
+    }
+
+    private async Task DeclareAsync()
+    {
+        try
+        {
+            await roster.DeclareAsync().InPlace();
+        }
+        finally
+        {
+            _hasTriedToDeclare = true;
+            wake();
+        }
+    }
+
+    // Migrate only if every member responds. An unresponsive member may be down with an older build, or run a release without declarations.
+    private async Task MigrateAsync()
+    {
+        try
+        {
+            if (!(await roster.ProbeAndPruneAsync().InPlace()).Values.Any(response => response is null || response.LatestVersion < targetVersion))
+                await sender.MigrateAsync(targetVersion).InPlace();
+        }
+        finally
+        {
+            _hasTriedToMigrate = true;
+            wake();
+        }
+    }
+}

@@ -1,0 +1,83 @@
+namespace RaftKv.Objects;
+
+/// <summary>A pending call: a command, a query, a migration or a checkpoint.</summary>
+internal abstract class PendingObjectCall<TState>
+{
+    private CancellationTokenRegistration _cancellation;
+
+    /// <summary>The serialized command, or null for other kinds of calls.</summary>
+    public byte[]? Command { get; init; }
+
+    /// <summary>For a checkpoint, <see cref="ObjectLogEntry.PreviousCheckpoint"/>; for a query, the revision that it must see.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>For a migration, <see cref="ObjectLogEntry.MigrationVersion"/>.</summary>
+    public int MigrationVersion { get; init; }
+
+    /// <summary>
+    /// The command as deserialized from <see cref="Command"/>. Cleared when it is applied, because the state may then reference parts of it.
+    /// </summary>
+    public ICommand<TState>? CommandCopy { get; set; }
+
+    /// <summary>For a query that has run, identifies the state that it saw: the replica's load count and the revision of its last command.</summary>
+    public (long Loads, long Revision)? ObservedState { get; set; }
+
+    /// <summary>Whether the caller expects a value from <c>Apply</c>.</summary>
+    public bool HasResult { get; init; }
+
+    /// <summary>The timestamp at which the call began to wait.</summary>
+    public long StartedAt { get; set; }
+
+    /// <summary>Whether the call has completed or was canceled.</summary>
+    public abstract bool IsCompleted { get; }
+
+    /// <summary>The exception to report to the caller, if any.</summary>
+    public Exception? Failure { get; set; }
+
+    /// <summary>Runs the command or query, and keeps the result. The caller holds the state's lock.</summary>
+    /// <param name="state">The state.</param>
+    /// <param name="command">The command to apply; null for a query.</param>
+    public abstract void Run(TState state, ICommand<TState>? command);
+
+    /// <summary>
+    /// Completes the call with its result or <see cref="Failure"/>. Do not hold a lock: in a simulation, the caller's continuation runs inline.
+    /// </summary>
+    public void Complete() => CompleteWith(Failure);
+
+    /// <summary>Completes the call with its result, or with the given exception.</summary>
+    public void CompleteWith(Exception? failure)
+    {
+        _cancellation.Unregister();
+        SetOutcome(failure);
+    }
+
+    /// <summary>Registers a cancellation token. Call it before the call is shared with other threads.</summary>
+    public void RegisterCancellation(CancellationToken token) =>
+        _cancellation = token.UnsafeRegister(static (call, token) => ((PendingObjectCall<TState>)call!).Cancel(token), this);
+
+    protected abstract void SetOutcome(Exception? failure);
+
+    protected abstract void Cancel(CancellationToken token);
+}
+
+/// <summary>A call with a result.</summary>
+/// <param name="query">The query; null for a command.</param>
+/// <param name="run">Runs the query or the command on the state.</param>
+/// <param name="taskOptions">Controls whether the caller's continuation runs inline.</param>
+internal sealed class PendingObjectCall<TState, TResult>(object? query, Func<object?, TState, TResult> run, TaskCreationOptions taskOptions)
+    : PendingObjectCall<TState>
+{
+    private readonly TaskCompletionSource<TResult> _completion = new(taskOptions);
+    private TResult? _result;
+
+    public Task<TResult> Task => _completion.Task;
+
+    public override bool IsCompleted => _completion.Task.IsCompleted;
+
+    public override void Run(TState state, ICommand<TState>? command) => _result = run(command ?? query, state);
+
+    protected override void SetOutcome(Exception? failure) =>
+        _ = failure is null ? _completion.TrySetResult(_result!) : _completion.TrySetException(failure);
+
+    protected override void Cancel(CancellationToken token) => _completion.TrySetCanceled(token);
+}

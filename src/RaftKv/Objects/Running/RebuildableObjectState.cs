@@ -1,0 +1,188 @@
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Holds the application's state on one replica, and what is needed to rebuild it: an earlier serialized state and the commands since. Not
+/// thread-safe.
+/// </summary>
+/// <param name="codec">Writes and reads the state and its commands.</param>
+/// <param name="onDiverged">Called when replaying the same commands produces a different state.</param>
+internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, Action onDiverged)
+    where TState : class, new()
+{
+    // The determinism check applies every command twice. It is skipped above this count, because it would slow down a busy object.
+    private const int ReplayCheckCommandsMax = 4096;
+
+    // Above this size, a state is released before its copy is deserialized, so that it is not in memory twice. After a failed snapshot, it is kept.
+    private const int SmallStateBytesMax = 8 * 1024 * 1024;
+
+    // The commands and migrations applied since _baseStateBytes. A nonzero version marks a migration.
+    private readonly List<(ReadOnlyMemory<byte> Command, int Version)> _stepsSinceBase = [];
+    private SerializedState? _baseStateBytes;
+    private bool _isBaseFromThisBuild;
+    private bool _hasFailedRoundTrip;
+    private TState? _value;
+
+    /// <summary>The state. After a command has thrown, the next access rebuilds it.</summary>
+    public TState Value => _value ??= Replay().State;
+
+    public int Version => (Value as IVersionedState)?.Version ?? 0;
+
+    /// <summary>The paths of stored values that only a later build knows.</summary>
+    public SortedSet<string> UnknownPropertyPaths { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The total size of the commands that a pending rebuild replays, or 0 if no rebuild is pending.</summary>
+    public long PendingReplayBytes => _value is null ? _stepsSinceBase.Sum(static step => (long)step.Command.Length) : 0;
+
+    /// <summary>Frees the memory of a state that is about to be loaded again.</summary>
+    public void Release()
+    {
+        (_value, _baseStateBytes) = (null, null);
+        _stepsSinceBase.Clear();
+    }
+
+    /// <param name="bytes">The serialized state, or null for a new state.</param>
+    /// <exception cref="InvalidDataException">This build cannot read the state.</exception>
+    public void Load(SerializedState? bytes)
+    {
+        Release();
+        UnknownPropertyPaths.Clear();
+        (_baseStateBytes, _isBaseFromThisBuild) = (bytes, false);
+        _value = ReadBaseState();
+    }
+
+    /// <summary>Applies a command, or runs the migrations up to a version. If the step throws, its changes are discarded.</summary>
+    /// <param name="step">The serialized command, or the target version of a migration.</param>
+    /// <param name="command">A copy of the command that has never been applied; null for a migration.</param>
+    /// <param name="call">The command's call, which receives the result. Null if no caller waits on this replica.</param>
+    /// <param name="isDryRun">Whether the effect is discarded.</param>
+    /// <returns>The exception that the step threw, or null if it succeeded.</returns>
+    public Exception? Apply(
+        (ReadOnlyMemory<byte> Command, int Version) step, ICommand<TState>? command, PendingObjectCall<TState>? call, bool isDryRun)
+    {
+        TState state = Value;
+        try
+        {
+            (command as IValidatedCommand<TState>)?.Validate(state);
+            _value = null;
+            if (command is null)
+                RunMigrations(state, step.Version);
+            else if (call is null)
+                command.Apply(state);
+            else
+                call.Run(state, command);
+        }
+        catch (Exception thrown)
+        {
+            return thrown;
+        }
+        if (!isDryRun)
+        {
+            _stepsSinceBase.Add(step);
+            _value = state;
+        }
+        return null;
+    }
+
+    /// <summary>
+    /// Serializes the state, and replaces it with a copy that is deserialized from those bytes. Every replica then has exactly the state that loading
+    /// the snapshot would give, including the order within dictionaries.
+    /// </summary>
+    /// <param name="checksDeterminism">Whether to check determinism by replaying the commands since the last rebase on a second copy.</param>
+    /// <param name="failure">Why the state could not be round-tripped. The state is unchanged in that case.</param>
+    /// <returns>The bytes, and a function that compares another state with this one; null on failure.</returns>
+    public (SerializedState Bytes, Func<TState, StateDifference?> Compare)? TrySerializeAndReload(bool checksDeterminism, out Exception? failure)
+    {
+        _ = Value;
+        try
+        {
+            (SerializedState bytes, Func<TState, StateDifference?> compare) = Capture();
+            bool isSmall = bytes.Length <= SmallStateBytesMax;
+            if (checksDeterminism && isSmall && _stepsSinceBase.Count <= ReplayCheckCommandsMax && Replay() is (var replayed, IsComplete: true)
+                && compare(replayed) is not null && !codec.WriteState(replayed).Hash.Span.SequenceEqual(bytes.Hash.Span))
+            {
+                // Continue with the replayed state. It is the correct one if a query mutated the live state.
+                _value = replayed;
+                (bytes, compare) = Capture();
+                onDiverged();
+            }
+            if (!isSmall && !_hasFailedRoundTrip)
+                _value = null;
+            TState copy = codec.ReadState(bytes, droppedPaths: null);
+            if (compare(copy) is { } loss)
+                throw new InvalidDataException(loss.Advice);
+            _stepsSinceBase.Clear();
+            (_value, _baseStateBytes, _isBaseFromThisBuild, _hasFailedRoundTrip, failure) = (copy, bytes, true, false, null);
+            return (bytes, compare);
+        }
+        catch (Exception thrown)
+        {
+            (_hasFailedRoundTrip, failure) = (true, thrown);
+            return null;
+        }
+    }
+
+    private static void RunMigrations(TState state, int version)
+    {
+        IVersionedState versioned = (IVersionedState)state;
+        for (int next = versioned.Version + 1; next <= version; next++)
+        {
+            versioned.MigrateTo(next);
+            versioned.Version = next;
+        }
+    }
+
+    // A separate method, so that no local variable keeps a released state alive.
+    private (SerializedState Bytes, Func<TState, StateDifference?> Compare) Capture()
+    {
+        SerializedState bytes = codec.WriteState(Value);
+        return (bytes, codec.CreateComparer(Value, bytes));
+    }
+
+    private (TState State, bool IsComplete) Replay()
+    {
+        (TState state, bool isComplete) = (ReadBaseState(), true);
+        foreach ((ReadOnlyMemory<byte> bytes, int version) in _stepsSinceBase)
+        {
+            ICommand<TState>? command = version == 0 ? ReadCommand(bytes) : null;
+            try
+            {
+                if (command is null)
+                    RunMigrations(state, version);
+                command?.Apply(state);
+            }
+            catch (Exception thrown) when (thrown is not OutOfMemoryException)
+            {
+                // The command did not throw the first time, so it is not deterministic. Continue, because restarting without each such command would
+                // take quadratic time.
+                onDiverged();
+                isComplete = false;
+            }
+        }
+        return (state, isComplete);
+    }
+
+    private TState ReadBaseState()
+    {
+        try
+        {
+            return _baseStateBytes is null ? new TState() : codec.ReadState(_baseStateBytes, _isBaseFromThisBuild ? null : UnknownPropertyPaths);
+        }
+        catch (Exception thrown) when (thrown is not OutOfMemoryException)
+        {
+            throw new InvalidDataException($"This build cannot read the object's state. {thrown.Message}", thrown);
+        }
+    }
+
+    /// <exception cref="InvalidDataException">This build cannot read the command.</exception>
+    public ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes)
+    {
+        try
+        {
+            return codec.ReadCommand(bytes, isFromThisBuild: false);
+        }
+        catch (Exception thrown) when (thrown is not OutOfMemoryException)
+        {
+            throw new InvalidDataException($"This build cannot read one of the object's commands. {thrown.Message}", thrown);
+        }
+    }
+}

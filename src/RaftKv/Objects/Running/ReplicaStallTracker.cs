@@ -1,0 +1,49 @@
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Blocks a replica at a command that it cannot read, or that throws locally although its caller may have seen it succeed. The replica declares the
+/// position, and a replica that has applied the command then stores a snapshot. Not thread-safe.
+/// </summary>
+internal sealed class ReplicaStallTracker(ObjectHostServices host, ObjectKeyLayout keys, ReplicaRoster roster)
+{
+    // Calls wait this long even if no other replica runs, because one may be starting, or its snapshot may be in flight. After that the replica
+    // reports a fault, and still waits for the snapshot.
+    private static readonly TimeSpan FaultDelay = TimeSpan.FromSeconds(3);
+
+    private readonly StoredObjectReader _reader = new(host.Reader, keys);
+    private volatile StalledCommand? _stall;
+
+    /// <summary>Whether the replica is stalled. Thread-safe.</summary>
+    public bool IsActive => _stall is not null;
+
+    /// <param name="entry">The command's entry.</param>
+    /// <param name="index">The command's index in the entry.</param>
+    /// <param name="fault">The exception that <see cref="CheckStillStalled"/> throws if the stall is not resolved in time.</param>
+    public void Begin(KeyValue entry, int index, Exception fault)
+    {
+        _stall = new StalledCommand(entry.Key, new CommandPosition(entry.ModRevision, index), fault, host.Node.Time.GetTimestamp());
+        roster.StalledAtRevision = entry.ModRevision;
+    }
+
+    /// <summary>Lets the replica try the command again.</summary>
+    public void End() => _stall = null;
+
+    /// <summary>
+    /// Returns whether the replica is still stalled. Throws the fault instead once the stall has lasted too long for calls to wait.
+    /// </summary>
+    public bool CheckStillStalled()
+    {
+        if (_stall is not { Position: var position } stall)
+            return false;
+        if (_reader.HasFailed(position) || _reader.ReadHeader()?.Revision > position.Revision
+            || host.Reader.Get(stall.Key.Span)?.ModRevision != position.Revision)
+        {
+            _stall = null;
+            return false;
+        }
+        roster.Refresh();
+        return host.Node.Time.GetElapsedTime(stall.Since) < FaultDelay ? true : throw stall.Fault;
+    }
+
+    private sealed record StalledCommand(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, long Since);
+}

@@ -1,0 +1,67 @@
+using System.Buffers.Binary;
+
+namespace RaftKv.Objects;
+
+/// <summary>Detects soon after a command whether the replicas' states differ, without the cost of a snapshot. Not thread-safe.</summary>
+/// <remarks>
+/// One replica writes a hash request to the log. Every replica hashes its state at that entry, and the requester then writes its own hash. Equal
+/// states can serialize differently, so a mismatch only triggers a snapshot, at which the replicas compare their states exactly.
+/// </remarks>
+internal sealed class ReplicaStateHashComparer(TimeProvider time)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
+
+    // A request is repeated after this time, because the replica that should write the hash or the snapshot may have stopped.
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
+
+    private (long Since, TimeSpan Wait)? _nextRequest;
+    private long _lastCommandRevision;
+    private long _requestRevision;
+
+    /// <summary>
+    /// This replica's hash at the last request, encoded as for <see cref="ObjectLogEntry.PreviousCheckpoint"/>. Null if there is none.
+    /// </summary>
+    public long? Hash { get; private set; }
+
+    /// <summary>Whether another replica reported a different hash since the last checkpoint.</summary>
+    public bool HasMismatch { get; set; }
+
+    /// <summary>How long until a request is due; negative if it is overdue.</summary>
+    public TimeSpan TimeUntilDue => _nextRequest is var (since, wait) ? wait - time.GetElapsedTime(since) : TimeSpan.FromDays(1);
+
+    /// <summary>
+    /// Called when the replica has loaded a snapshot. Its state then equals that of the snapshot's writer, so nothing needs comparing.
+    /// </summary>
+    public void Reset() => (_nextRequest, _lastCommandRevision, Hash, HasMismatch) = (null, 0, null, false);
+
+    public void OnCommands(long revision) => (_lastCommandRevision, _nextRequest) = (revision, _nextRequest ?? (time.GetTimestamp(), Interval));
+
+    public void OnStatesEqual(long revision) => _nextRequest = _lastCommandRevision > revision ? (time.GetTimestamp(), Interval) : null;
+
+    /// <summary>Applies a request or another replica's hash.</summary>
+    public void Apply(ObjectLogEntry entry, Func<SerializedState> serialize)
+    {
+        if (entry.PreviousCheckpoint == ObjectLogEntry.HashRequest)
+        {
+            (_requestRevision, Hash) = (entry.StoredPair!.ModRevision, null);
+            try
+            {
+                Hash = long.MinValue | (BinaryPrimitives.ReadInt64LittleEndian(serialize().Hash.Span) >>> 2);
+            }
+            catch (Exception)
+            {
+                // Trigger a snapshot, which fails in the same way and reports the exception.
+                HasMismatch = true;
+            }
+            _nextRequest = (time.GetTimestamp(), RetryInterval);
+        }
+        else if (entry.PreviousCheckpoint == Hash)
+        {
+            OnStatesEqual(_requestRevision);
+        }
+        else
+        {
+            HasMismatch |= Hash is not null;
+        }
+    }
+}

@@ -1,0 +1,59 @@
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Decides which replica should store the next snapshot. All replicas adopt a snapshot, so it should come from a replica whose callers have seen the
+/// results. If no such replica runs, the one that has run longest is the most likely to have the same build. Thread-safe.
+/// </summary>
+internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRoster roster)
+{
+    // How long to wait for the preferred replica. It is shorter than the patience of a stalled replica, which waits for the same snapshot.
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
+
+    private volatile TaskCompletionSource _snapshotStored = new();
+    private long _snapshotRevision;
+    private long _lastOwnCommandRevision;
+    private long _lastEntryId;
+
+    /// <summary>
+    /// Whether another replica could be preferred. Unlike <see cref="PrefersOtherReplica"/>, it also holds while this replica lags.
+    /// </summary>
+    public bool HasCandidates => FindCandidates().Any();
+
+    /// <summary>Whether another running replica should store the snapshot.</summary>
+    public bool PrefersOtherReplica => FindCandidates().Any(
+        other => other.HasSentEntry(Volatile.Read(ref _lastEntryId))
+            || other.StoredAtRevision < (roster.Current.Local?.StoredAtRevision ?? long.MaxValue));
+
+    public void OnCommands(long revision, long entryId)
+    {
+        Volatile.Write(ref _lastEntryId, entryId);
+        if (roster.Current.Local?.HasSentEntry(entryId) == true)
+            Volatile.Write(ref _lastOwnCommandRevision, revision);
+    }
+
+    /// <summary>Called when the replica's state agrees with the snapshot at a revision.</summary>
+    public void OnSnapshot(long revision)
+    {
+        if (Interlocked.Exchange(ref _snapshotRevision, revision) != revision)
+            Interlocked.Exchange(ref _snapshotStored, new TaskCompletionSource()).SetResult();
+    }
+
+    /// <summary>Waits for a snapshot that includes a revision. Returns false if none is stored in time.</summary>
+    public async Task<bool> WaitForSnapshotAsync(long revision, CancellationToken cancellationToken)
+    {
+        Task timeout = Task.WhenAny(Task.Delay(WaitTimeout, host.Node.Time, CancellationToken.None), host.Node.Stopped);
+        for (Task stored = _snapshotStored.Task; Volatile.Read(ref _snapshotRevision) < revision; stored = _snapshotStored.Task)
+        {
+            if (await Task.WhenAny(stored, timeout).WaitAsync(cancellationToken).InPlace() == timeout)
+                return false;
+        }
+        return true;
+    }
+
+    // Between builds with different properties, the properties decide. A replica that is stalled at a command that throws needs a snapshot at once.
+    private IEnumerable<ReplicaDeclaration> FindCandidates() => Volatile.Read(ref _lastOwnCommandRevision) > Volatile.Read(ref _snapshotRevision)
+        || roster.FindWithExtraProperty() is not null
+        || roster.Current.Others.Any(static other => other.Declaration is { StalledAtRevision: > 0, IsPriorityRecorder: true })
+            ? []
+            : roster.FindRunning().Where(static other => !other.LacksLocalProperty).Select(static other => other.Declaration);
+}

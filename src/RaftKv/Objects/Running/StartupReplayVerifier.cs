@@ -1,0 +1,53 @@
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Keeps a starting replica from serving a state that it has only replayed, because its build may give the stored commands another meaning. The
+/// replica declares itself stalled, and a running replica responds with a snapshot. See ObjectReplayTests. Not thread-safe.
+/// </summary>
+internal sealed class StartupReplayVerifier(ObjectHostServices host, ReplicaRoster roster)
+{
+    // The assumed minimum speed of storing a snapshot.
+    private const double BytesPerSecondMin = 1_000_000;
+
+    // How long to wait for a small snapshot while there is a leader. The other replicas may have crashed, or may be unable to store one.
+    private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
+
+    private bool _hasBegun;
+    private bool _isDone;
+    private long _waitStartedAt;
+
+    /// <summary>The revision that a snapshot must include to confirm the replay, or 0 if the replica waits for none.</summary>
+    public long AwaitedRevision { get; private set; }
+
+    /// <summary>Whether a difference from that snapshot proves a changed command. A build with fewer properties differs anyway.</summary>
+    public bool ExpectsEqualState { get; private set; }
+
+    /// <summary>Advances the confirmation. Returns whether the replica may serve calls and store snapshots.</summary>
+    /// <param name="applied">The revision that the state reflects.</param>
+    /// <param name="lastCommandRevision">The revision of the state's last command.</param>
+    /// <param name="snapshotRevision">The revision of the newest snapshot.</param>
+    /// <param name="stateBytes">The size of the snapshot that is being stored, or 0. Null if no snapshot can be expected.</param>
+    public bool Advance(long applied, long lastCommandRevision, long snapshotRevision, long? stateBytes)
+    {
+        if (_isDone)
+            return true;
+        // The replay ends at this replica's declaration. Until the replica has seen that, its member may still be catching up.
+        if (!_hasBegun && roster is { HasDeclared: true, Current.Local: { } declaration } && applied >= declaration.StoredAtRevision)
+        {
+            (_hasBegun, _waitStartedAt) = (true, host.Node.Time.GetTimestamp());
+            AwaitedRevision = snapshotRevision < declaration.StoredAtRevision && !roster.HasPropertiesOthersWouldDrop ? lastCommandRevision : 0;
+            ExpectsEqualState = !roster.Current.Others.Any(static other => other.LacksLocalProperty);
+        }
+        if (host.Node.Leader is null)
+            _waitStartedAt = host.Node.Time.GetTimestamp();
+        if (AwaitedRevision <= snapshotRevision || stateBytes is null || !roster.FindRunning().Any()
+            || host.Node.Time.GetElapsedTime(_waitStartedAt) >= SnapshotTimeout + TimeSpan.FromSeconds(stateBytes.Value / BytesPerSecondMin))
+        {
+            (AwaitedRevision, ExpectsEqualState) = (0, false);
+        }
+        roster.StalledAtRevision = AwaitedRevision;
+        _isDone = _hasBegun && AwaitedRevision == 0 && roster.IsDeclarationCurrent;
+        // A store that rejects writes cannot confirm anything, and must stay readable.
+        return _isDone || roster.IsDeclarationRejected || host.Proposer.RefusesPuts;
+    }
+}

@@ -1,0 +1,158 @@
+using System.Runtime.InteropServices;
+using System.Text.Json;
+
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Adapts JSON that another build wrote to this build's schema. Adds missing properties, and removes unknown ones where that is safe.
+/// </summary>
+internal sealed class JsonSchemaAdapter
+{
+    private readonly ObjectSchema _localSchema;
+    private readonly ObjectSchema? _storedSchema;
+    private readonly bool _ignoresCase;
+    private readonly HashSet<string> _commandsNeedingDefaults;
+
+    // The generation of this build's newest property. An unknown property from an older generation must not be dropped, because this build may have
+    // renamed it.
+    private readonly int _newestGeneration;
+
+    public JsonSchemaAdapter(ObjectSchema local, ObjectSchema? stored, bool ignoresCase)
+    {
+        (_localSchema, _storedSchema, _ignoresCase) = (local, stored, ignoresCase);
+        StateNeedsDefaults = NeedsDefaults(local.State, stored?.State);
+        _commandsNeedingDefaults =
+            [.. local.Commands.Members!.Where(entry => NeedsDefaults(entry.Value, StoredCommand(entry.Key))).Select(static entry => entry.Key)];
+        _newestGeneration = local.State.PairWith(stored?.State, "").Where(static pair => !pair.Own.IsComputed)
+            .Max(static pair => pair.Other?.Since ?? int.MaxValue);
+    }
+
+    /// <summary>Whether the deserializer alone would give a missing property of the state a wrong value.</summary>
+    public bool StateNeedsDefaults { get; }
+
+    /// <summary>Whether a build that does not know a property loses nothing by ignoring its value.</summary>
+    public static bool IsIgnorable(JsonElement value, JsonShape? stored) => stored?.IsComputed == true
+        || (value.ValueKind is var kind && JsonMarshal.GetRawUtf8Value(value).Length <= 1024
+            && (stored?.Initial is { } initial ? JsonElement.DeepEquals(value, JsonElement.Parse(initial)) : kind == JsonValueKind.Null));
+
+    public bool CommandNeedsDefaults(string name) => _commandsNeedingDefaults.Count > 0 && _commandsNeedingDefaults.Contains(name);
+
+    /// <param name="json">The stored state.</param>
+    /// <param name="output">Receives the result.</param>
+    /// <param name="droppedPaths">Receives the paths of values that only a later build knows.</param>
+    /// <exception cref="InvalidDataException">The state has a value that this build must not ignore.</exception>
+    public void AdaptState(JsonElement json, Utf8JsonWriter output, ISet<string> droppedPaths) =>
+        new JsonRewriter(this, output, droppedPaths, _localSchema.Name).Write(json, _localSchema.State, _storedSchema?.State);
+
+    /// <exception cref="InvalidDataException">The command has a value that this build does not know.</exception>
+    public void AdaptCommand(string name, JsonElement json, Utf8JsonWriter output) =>
+        new JsonRewriter(this, output, null, name).Write(json, _localSchema.Commands.Members![name], StoredCommand(name));
+
+    private JsonShape? StoredCommand(string name) => _storedSchema?.Commands.Members?.GetValueOrDefault(name);
+
+    private bool NeedsDefaults(JsonShape local, JsonShape? stored) =>
+        local.PairWith(stored, "").Any(pair => MissingValueJson(pair.Own, pair.Other) is not null);
+
+    // Returns the JSON to insert for a missing property, or null if the deserializer's default is correct.
+    private string? MissingValueJson(JsonShape local, JsonShape? stored)
+    {
+        if (stored?.Omitted is { } omitted)
+            return omitted == local.Omitted || local.IsComputed ? null : omitted;
+        bool mayPredateSchema = _storedSchema is null || stored?.Since == 1;
+        return local.WasOmittedByOptions && mayPredateSchema ? null : local.LostInitializer;
+    }
+
+    private sealed class JsonRewriter(JsonSchemaAdapter adapter, Utf8JsonWriter output, ISet<string>? droppedPaths, string root)
+    {
+        private readonly List<string> _path = [root];
+
+        public void Write(JsonElement value, JsonShape local, JsonShape? stored)
+        {
+            (local, stored) = (local.Target, stored?.Target);
+            if (value.ValueKind == JsonValueKind.Object && (local.Members ?? (object?)local.Items) is not null)
+            {
+                WriteObject(value, local, stored);
+            }
+            else if (value.ValueKind == JsonValueKind.Array && local.Items is not null)
+            {
+                output.WriteStartArray();
+                foreach (JsonElement item in value.EnumerateArray())
+                    Write(item, local.Items, stored?.Items);
+                output.WriteEndArray();
+            }
+            else
+            {
+                output.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
+            }
+            if (output.BytesPending > 32 * 1024)
+                output.Flush();
+        }
+
+        private void WriteObject(JsonElement value, JsonShape local, JsonShape? stored)
+        {
+            string? discriminator = local.Discriminator;
+            if (discriminator is not null && value.TryGetProperty(discriminator, out JsonElement tag)
+                && local.Derived?.GetValueOrDefault(tag.ToString()) is { } derived)
+            {
+                (local, stored) = (derived.Target, stored?.Derived?.GetValueOrDefault(tag.ToString())?.Target);
+            }
+            output.WriteStartObject();
+            foreach (JsonProperty property in value.EnumerateObject())
+            {
+                if (local.Members is null)
+                {
+                    // A dictionary, or an array that ReferenceHandler.Preserve has wrapped.
+                    output.WritePropertyName(property.Name);
+                    Write(property.Value, local.Keys is null ? local : local.Items!, local.Keys is null ? stored : stored?.Items);
+                }
+                else
+                {
+                    WriteMember(property, local, stored?.Members?.GetValueOrDefault(property.Name), discriminator);
+                }
+            }
+            foreach ((string name, JsonShape member) in local.Members ?? [])
+            {
+                if (adapter.MissingValueJson(member, stored?.Members?.GetValueOrDefault(name)) is { } json
+                    && !value.EnumerateObject().Any(property => property.NameEquals("$ref") || Matches(property.Name, name)))
+                {
+                    output.WritePropertyName(name);
+                    output.WriteRawValue(json);
+                }
+            }
+            output.WriteEndObject();
+        }
+
+        private void WriteMember(JsonProperty property, JsonShape owner, JsonShape? stored, string? discriminator)
+        {
+            string name = property.Name;
+            _path.Add(name);
+            if ((owner.Members!.GetValueOrDefault(name) ?? owner.Members!.FirstOrDefault(entry => Matches(entry.Key, name)).Value) is { } member)
+            {
+                output.WritePropertyName(name);
+                Write(property.Value, member, stored);
+            }
+            else if (owner.IsOpen || name == discriminator || name.StartsWith('$'))
+            {
+                property.WriteTo(output);
+            }
+            else if (!IsIgnorable(property.Value, stored))
+            {
+                DropUnknownProperty(string.Join('.', _path), stored);
+            }
+            _path.RemoveAt(_path.Count - 1);
+        }
+
+        private void DropUnknownProperty(string path, JsonShape? stored)
+        {
+            if (droppedPaths is null || stored is null || stored.Since < adapter._newestGeneration)
+            {
+                throw new InvalidDataException($"The stored data has a value for {path}, a property that this build does not have. If the property "
+                    + $"was renamed, give it [JsonPropertyName(\"{_path[^1]}\")]. Otherwise restore the property, or deploy the build that has it.");
+            }
+            droppedPaths.Add(path);
+        }
+
+        private bool Matches(string left, string right) =>
+            left.Equals(right, adapter._ignoresCase ? StringComparison.OrdinalIgnoreCase : StringComparison.Ordinal);
+    }
+}

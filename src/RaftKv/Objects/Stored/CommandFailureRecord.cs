@@ -1,0 +1,45 @@
+using System.Globalization;
+using RaftKv.Commands;
+using RaftKv.Transactions;
+
+namespace RaftKv.Objects;
+
+/// <summary>The position of a command in an object's log: the revision of its entry, and its index in that entry.</summary>
+internal readonly record struct CommandPosition(long Revision, int Index)
+{
+    public static CommandPosition? Parse(string text) => text.Split('.') is [var first, var second]
+        && long.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+        && int.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out int index)
+            ? new CommandPosition(revision, index)
+            : null;
+
+    public override string ToString() => FormattableString.Invariant($"{Revision}.{Index}");
+}
+
+/// <summary>Lists commands of one entry that failed or were skipped. No build ever applies them again.</summary>
+internal static class CommandFailureRecord
+{
+    /// <exception cref="InvalidDataException">The value is not a record.</exception>
+    public static CommandPosition[] Read(KeyValue pair)
+    {
+        FieldReader reader = ObjectValueEnvelope.Open(pair);
+        long revision = reader.ReadInt64();
+        CommandPosition[] failed = new CommandPosition[reader.ReadCount(int.MaxValue)];
+        for (int i = 0; i < failed.Length; i++)
+            failed[i] = new CommandPosition(revision, (int)reader.ReadVarint(int.MaxValue));
+        return reader.IsFullyRead ? failed : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
+    }
+
+    /// <summary>Creates the put for a record. Each record gets a unique key, so that records never overwrite each other.</summary>
+    public static Operation CreatePut(ObjectHostServices host, ObjectKeyLayout keys, long revision, IReadOnlyList<int> indexes)
+    {
+        byte[] key = keys.FailureKey(revision, host.Node.DrawNumber());
+        return Operation.Put(key, ObjectValueEnvelope.Write(key, isTransient: false, writer =>
+        {
+            writer.WriteInt64(revision);
+            writer.WriteVarint(indexes.Count);
+            foreach (int index in indexes)
+                writer.WriteVarint(index);
+        }));
+    }
+}

@@ -1,0 +1,21 @@
+using RaftKv.Commands;
+using RaftKv.Transactions;
+
+namespace RaftKv.Objects;
+
+/// <summary>The revision up to which all outcomes are final. Only the commands with a <see cref="CommandFailureRecord"/> have failed.</summary>
+internal static class CommandOutcomeWatermark
+{
+    /// <exception cref="InvalidDataException">The value is not a revision.</exception>
+    public static long Read(KeyValue pair)
+    {
+        FieldReader reader = ObjectValueEnvelope.Open(pair);
+        long revision = reader.ReadInt64();
+        return reader.IsFullyRead ? revision : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
+    }
+
+    public static Operation CreatePut(ObjectKeyLayout keys, long revision) =>
+        Operation.Put(
+            keys.OutcomeWatermarkKey.Start,
+            ObjectValueEnvelope.Write(keys.OutcomeWatermarkKey.Start.Span, isTransient: false, writer => writer.WriteInt64(revision)));
+}

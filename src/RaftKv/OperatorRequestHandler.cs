@@ -1,0 +1,191 @@
+using System.Text.Json;
+using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
+using RaftKv.Calls;
+using RaftKv.Housekeeping;
+using RaftKv.Node.Transport;
+using RaftKv.Operations;
+
+namespace RaftKv;
+
+/// <summary>
+/// Serves requests from <c>raftkv</c>. It blocks on the connection's own thread, so it works even while the thread pool is starved.
+/// </summary>
+/// <param name="store">The store.</param>
+/// <param name="beginSnapshotCopy">Opens a copy of the store for a backup.</param>
+/// <param name="storeOptions">The store's options, for its loggers.</param>
+internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnapshotCopy> beginSnapshotCopy, KeyValueStoreOptions storeOptions)
+{
+    private const int PageBytes = 256 * 1024;
+
+    private readonly ILogger _logger = StoreLog.Of(storeOptions);
+    private readonly AuditTrail _audit = store.CreateAuditTrail(storeOptions.LoggerFactory);
+
+    public void Serve(IOperatorConnection connection, CancellationToken stoppingToken)
+    {
+        OperatorRequest request = JsonSerializer.Deserialize(connection.Receive(), OperatorJson.Default.OperatorRequest)
+            ?? throw new JsonException("The request is empty.");
+        if (request.Operation != OperatorRequest.Status)
+            StoreLog.OperatorAsks(_logger, store.Status.NodeId, connection.Remote, request.Operation);
+        OperatorResponse response;
+        try
+        {
+            response = AuditTrail.IsStatusQuery(request.Operation) || request.Operation == OperatorRequest.Diagnose
+                ? Respond(request, connection, stoppingToken)
+                : RespondAndAudit(request, connection, stoppingToken);
+        }
+        catch (RaftKvException failure)
+        {
+            response = new OperatorResponse { Failure = new(failure.Message, failure.Error, failure.Outcome) };
+        }
+        catch (Exception invalid) when (invalid is InvalidRequestException or CompactedException or FutureRevisionException)
+        {
+            response = new OperatorResponse { Failure = new(invalid.Message, RaftKvError.Unspecified, WriteOutcome.NotApplied) };
+        }
+        catch (Storage.StorageException storageError)
+        {
+            response = new OperatorResponse { Failure = new(storageError.Message, RaftKvError.Storage, WriteOutcome.NotApplied) };
+        }
+        Send(connection, response);
+    }
+
+    private OperatorResponse RespondAndAudit(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    {
+        AuditEntry entry = new("tool", request.Operation ?? "", connection.Remote)
+        {
+            User = (connection as OperatorConnection)?.CertificateSubject,
+            OsAccount = request.Account,
+        };
+        entry.Target.AddJson(JsonSerializer.SerializeToElement(request with { Order = null }, OperatorJson.Default.OperatorRequest));
+        if (request.Order is { } membershipChange)
+        {
+            entry.Target.AddLiteral("change", membershipChange.Action.ToString());
+            entry.Target.AddJson(JsonSerializer.SerializeToElement(membershipChange with { Action = default }, OperatorJson.Default.MembershipOrder));
+        }
+        OperatorResponse response;
+        try
+        {
+            response = Respond(request, connection, stoppingToken);
+        }
+        catch (Exception failure)
+        {
+            _audit.Record(entry, failure);
+            throw;
+        }
+        _audit.Record(entry, AuditResult.Succeeded);
+        return response;
+    }
+
+    private Task<ErasureStatus> ServeErasureAsync(OperatorRequest request, CancellationToken stoppingToken) => request.Operation switch
+    {
+        OperatorRequest.Erase => request.Force
+            ? store.ForceErasureAsync(TimeSpan.Zero, stoppingToken)
+            : store.EraseAsync(TimeSpan.Zero, stoppingToken),
+        OperatorRequest.DismissFormerMembers => store.DismissFormerMembersAsync(
+            (request.Members ?? []).Select(static id => new Raft.NodeId(id)), stoppingToken),
+        _ => store.GetErasureStatusAsync(stoppingToken),
+    };
+
+    private Task<string> ServeJobOrQueueAsync(OperatorRequest request, CancellationToken stoppingToken) =>
+        store.Operations.JobAndQueueHandler?.Invoke(request, stoppingToken) ?? throw new RaftKvException(
+            $"Member {store.Status.NodeId} cannot manage jobs and queues, because its store was not added with AddRaftKv.", WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.FormatNotSpoken,
+        };
+
+    private OperatorResponse Respond(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    {
+        switch (request.Operation)
+        {
+            case OperatorRequest.Status:
+                return new OperatorResponse { Status = store.Operations.GetStatus() };
+            case OperatorRequest.ChangeMembers when request.Order is { } membershipChange:
+                store.Operations.ChangeMembersAsync(membershipChange, stoppingToken).GetAwaiter().GetResult();
+                return new OperatorResponse();
+            case OperatorRequest.MoveLeader:
+                store.Operations.MoveLeaderAsync(request.Member, stoppingToken).GetAwaiter().GetResult();
+                return new OperatorResponse();
+            case OperatorRequest.DisarmAlarms:
+                return new OperatorResponse { Alarms = store.Operations.DisarmAsync(stoppingToken).GetAwaiter().GetResult() };
+            case OperatorRequest.Diagnose:
+                return new OperatorResponse { Facts = store.Diagnostics.CollectAsync(request.WithHashes, stoppingToken).GetAwaiter().GetResult() };
+            case OperatorRequest.Put:
+                return new OperatorResponse { Revision = Wait(store.PutAsync(request.Key, request.Value, null, stoppingToken)).Revision };
+            case OperatorRequest.Delete:
+                DeleteResult deleted = Wait(store.DeleteAsync(request.ToRange(), null, stoppingToken));
+                return new OperatorResponse { Revision = deleted.Revision, Count = deleted.Deleted };
+            case OperatorRequest.Count:
+                return new OperatorResponse { Count = Wait(store.CountAsync(request.ToRange(), null, stoppingToken)) };
+            case OperatorRequest.Compact:
+                store.CompactAsync(request.Revision, stoppingToken).AsTask().GetAwaiter().GetResult();
+                return new OperatorResponse();
+            case OperatorRequest.Erase or OperatorRequest.ErasureStatus or OperatorRequest.DismissFormerMembers:
+                return new OperatorResponse
+                {
+                    Erasure = ErasureStatusJsonWriter.Write(ServeErasureAsync(request, stoppingToken).GetAwaiter().GetResult()),
+                };
+            case OperatorRequest.Read:
+                return Read(request, connection, stoppingToken);
+            case OperatorRequest.Backup:
+                return BackUp(request, connection, stoppingToken);
+            case OperatorRequest.ObjectState or OperatorRequest.ObjectLog or OperatorRequest.SkipObjectCommand:
+                return ServeObject(request, connection, stoppingToken);
+            case not null when request.IsAboutWork:
+                return new OperatorResponse { Work = ServeJobOrQueueAsync(request, stoppingToken).GetAwaiter().GetResult() };
+            default:
+                string message = $"Member {store.Status.NodeId} runs an older release, which does not know the operation {request.Operation}.";
+                throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
+        }
+    }
+
+    private OperatorResponse Read(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    {
+        RangeOptions options =
+            new() { Revision = request.Revision, Limit = request.Limit, KeysOnly = request.KeysOnly, Serializable = request.Serializable };
+        using RangeReader reader = Wait(store.OpenRangeAsync(request.ToRange(), options, stoppingToken));
+        while (!reader.IsDone)
+            Send(connection, new OperatorResponse { More = true, Pairs = [.. reader.Read(PageBytes).Select(KeyValueDto.Of)] });
+        return new OperatorResponse { Revision = reader.Revision };
+    }
+
+    private OperatorResponse BackUp(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    {
+        if (!request.Serializable)
+            Wait(store.ReadBarrierAsync(stoppingToken));
+        using StoreSnapshotCopy copy = beginSnapshotCopy();
+        Send(connection, new OperatorResponse { More = true, Count = copy.FileBytes });
+        byte[] message = new byte[1 + PageBytes];
+        message[0] = OperatorResponse.ChunkMarker;
+        foreach (ReadOnlyMemory<byte> piece in copy.ReadPieces(PageBytes))
+        {
+            piece.CopyTo(message.AsMemory(1));
+            connection.Send(message.AsSpan(0, 1 + piece.Length));
+        }
+        return new OperatorResponse { Revision = copy.Revision };
+    }
+
+    // The response is JSON text, sent in raw chunks like a backup.
+    private OperatorResponse ServeObject(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    {
+        string name = request.Object ?? "";
+        if (request.Operation == OperatorRequest.SkipObjectCommand)
+        {
+            store.ReplicatedObjects.SkipCommandAsync(name, request.Position ?? "", stoppingToken).GetAwaiter().GetResult();
+            return new OperatorResponse();
+        }
+        Task<Stream> openTask = request.Operation == OperatorRequest.ObjectState
+            ? store.ReplicatedObjects.ReadStateAsync(name, stoppingToken)
+            : store.ReplicatedObjects.ReadLogAsync(name, stoppingToken);
+        using Stream jsonStream = openTask.GetAwaiter().GetResult();
+        byte[] message = new byte[1 + PageBytes];
+        message[0] = OperatorResponse.ChunkMarker;
+        while (jsonStream.ReadAtLeast(message.AsSpan(1), PageBytes, throwOnEndOfStream: false) is > 0 and var count)
+            connection.Send(message.AsSpan(0, 1 + count));
+        return new OperatorResponse();
+    }
+
+    private static T Wait<T>(ValueTask<T> call) => call.AsTask().GetAwaiter().GetResult();
+
+    private static void Send(IOperatorConnection connection, OperatorResponse response) =>
+        connection.Send(JsonSerializer.SerializeToUtf8Bytes(response, OperatorJson.Default.OperatorResponse));
+}

@@ -1,0 +1,73 @@
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Watch;
+
+/// <summary>A segment of a <see cref="RecentChangeWindow"/>: the changes from one read, or from several small reads.</summary>
+internal sealed class ChangeCacheSegment
+{
+    // The estimated memory overhead of each change, and of the part itself.
+    private const int OverheadBytes = 256;
+
+    // Small reads are merged up to this many changes, so that small writes do not create many parts.
+    private const int MergedChangesMax = 256;
+
+    // Up to this many changes, a linear scan is faster than building an index.
+    private const int LinearScanMax = 64;
+
+    private readonly List<WatchEvent> _changes;
+    private ChangesByKeyIndex? _byKey;
+
+    /// <summary>Creates a part from the changes in the revision range [start, end).</summary>
+    public ChangeCacheSegment(ChangeBatch batch, long start, long end, WatchedKeyCoverage coverage)
+    {
+        (StartRevision, EndRevision, Coverage) = (start, end, coverage);
+        _changes = [.. batch.Changes.Where(change => change.Revision < end).Select(WatchEvent.Of)];
+        Bytes = OverheadBytes + _changes.Sum(change =>
+            OverheadBytes + change.Key.Length + (change.Current?.Value.Length ?? 0L) + (change.Previous?.Value.Length ?? 0L));
+    }
+
+    public long StartRevision { get; }
+
+    public long EndRevision { get; private set; }
+
+    public long Bytes { get; private set; }
+
+    public WatchedKeyCoverage Coverage { get; }
+
+    public IReadOnlyList<WatchEvent> Changes => _changes;
+
+    /// <summary>Merges the following part into this one, if both are small and have the same cover.</summary>
+    public bool TryAppend(ChangeCacheSegment next, long bytesMax)
+    {
+        bool fits = next._changes.Count == 0 || (_changes.Count + next._changes.Count <= MergedChangesMax && Bytes + next.Bytes <= bytesMax);
+        if (!fits || !ReferenceEquals(Coverage, next.Coverage))
+            return false;
+        _changes.AddRange(next._changes);
+        (EndRevision, Bytes, _byKey) = (next.EndRevision, Bytes + next.Bytes - OverheadBytes, next._changes.Count == 0 ? _byKey : null);
+        return true;
+    }
+
+    /// <summary>Returns the changes in a key range, starting at a revision, in order.</summary>
+    public IEnumerable<WatchEvent> ChangesIn(KeyRange keys, long from)
+    {
+        int first = LowerBound(from);
+        int[]? indexes = _changes.Count - first <= LinearScanMax ? null : (_byKey ??= new(_changes.Count, index => _changes[index].Key)).Find(keys);
+        for (int i = indexes is null ? first : 0; i < (indexes?.Length ?? _changes.Count); i++)
+        {
+            WatchEvent change = _changes[indexes?[i] ?? i];
+            if (change.Revision >= from && keys.Contains(change.Key.Span))
+                yield return change;
+        }
+    }
+
+    private int LowerBound(long revision)
+    {
+        (int low, int high) = (0, _changes.Count);
+        while (low < high)
+        {
+            int middle = (low + high) / 2;
+            (low, high) = _changes[middle].Revision < revision ? (middle + 1, high) : (low, middle);
+        }
+        return low;
+    }
+}

@@ -1,0 +1,40 @@
+namespace RaftKv.Watch;
+
+/// <summary>An index of changes by key, to find the changes in a range without scanning all of them.</summary>
+internal sealed class ChangesByKeyIndex
+{
+    private readonly Func<int, ReadOnlyMemory<byte>> _keyAt;
+    private readonly int[] _sortedIndexes;
+
+    /// <param name="count">The number of changes.</param>
+    /// <param name="keyAt">Returns the key of the change at an index.</param>
+    public ChangesByKeyIndex(int count, Func<int, ReadOnlyMemory<byte>> keyAt)
+    {
+        _keyAt = keyAt;
+        _sortedIndexes = [.. Enumerable.Range(0, count)];
+        Array.Sort(_sortedIndexes, (left, right) => keyAt(left).Span.SequenceCompareTo(keyAt(right).Span));
+    }
+
+    /// <summary>Returns the indexes of the changes in a range, ascending. Returns null if so many match that a full scan is as fast.</summary>
+    public int[]? Find(KeyRange keys)
+    {
+        int first = LowerBound(keys.Start.Span);
+        int end = Math.Max(first, keys.End is { } last ? LowerBound(last.Span) : _sortedIndexes.Length);
+        if (end - first > Math.Max(1, _sortedIndexes.Length / 16))
+            return null;
+        int[] found = _sortedIndexes[first..end];
+        Array.Sort(found);
+        return found;
+    }
+
+    private int LowerBound(ReadOnlySpan<byte> key)
+    {
+        (int low, int high) = (0, _sortedIndexes.Length);
+        while (low < high)
+        {
+            int middle = (low + high) / 2;
+            (low, high) = _keyAt(_sortedIndexes[middle]).Span.SequenceCompareTo(key) < 0 ? (middle + 1, high) : (low, middle);
+        }
+        return low;
+    }
+}

@@ -1,0 +1,105 @@
+using RaftKv.Coordination;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Watch;
+
+/// <summary>
+/// An in-memory cache of the latest changes, shared by all watches. It covers a contiguous range of revisions. Not thread-safe: the hub's lock guards
+/// it.
+/// </summary>
+/// <param name="bytesMax">The size limit. The oldest revisions are evicted first.</param>
+internal sealed class RecentChangeWindow(long bytesMax)
+{
+    private readonly LinkedList<ChangeCacheSegment> _segments = new();
+    private long _bytes;
+
+    // The last batch, for reuse: watches of the same keys wake together and read one after another. Cleared when the window advances.
+    private (Watcher? For, long From, WatchBatch? Batch) _lastBatch;
+
+    /// <summary>The first revision that is covered.</summary>
+    public long StartRevision => _segments.First?.Value.StartRevision ?? EndRevision;
+
+    /// <summary>The revision after the last one that is covered.</summary>
+    public long EndRevision { get; private set; }
+
+    /// <summary>The bytes that can be added without evicting anything.</summary>
+    public long BytesLeft => bytesMax - _bytes;
+
+    /// <summary>Empties the window, and restarts it at the given revision.</summary>
+    public void Reset(long end)
+    {
+        _segments.Clear();
+        (_bytes, EndRevision, _lastBatch) = (0, end, default);
+    }
+
+    /// <summary>Appends changes that were read starting at <see cref="EndRevision"/>.</summary>
+    /// <returns>The changes.</returns>
+    public IReadOnlyList<WatchEvent> Append(ChangeBatch batch, WatchedKeyCoverage coverage)
+    {
+        ChangeCacheSegment segment = new(batch, EndRevision, batch.NextRevision, coverage);
+        long bytesBefore = _segments.Last?.Value.Bytes ?? 0;
+        bool isMerged = _segments.Last?.Value.TryAppend(segment, bytesMax / 16) == true;
+        _bytes += isMerged ? _segments.Last!.Value.Bytes - bytesBefore : _segments.AddLast(segment).Value.Bytes;
+        (EndRevision, _lastBatch) = (segment.EndRevision, default);
+        while (_bytes > bytesMax)
+        {
+            _bytes -= _segments.First!.Value.Bytes;
+            _segments.RemoveFirst();
+        }
+        return segment.Changes;
+    }
+
+    /// <summary>Prepends changes that were read up to <see cref="StartRevision"/>, if there is room.</summary>
+    /// <returns>Whether the changes were added.</returns>
+    public bool TryPrepend(ChangeBatch batch, long from, WatchedKeyCoverage coverage)
+    {
+        ChangeCacheSegment segment = new(batch, from, StartRevision, coverage);
+        if (batch.NextRevision < StartRevision || segment.Bytes > BytesLeft)
+            return false;
+        _segments.AddFirst(segment);
+        _bytes += segment.Bytes;
+        return true;
+    }
+
+    /// <summary>Collects one batch of changes for a watch, starting at its next revision.</summary>
+    /// <returns>The batch, which other watches may share. Null if the window does not cover the watch's revision or keys.</returns>
+    public WatchBatch? Collect(Watcher watcher)
+    {
+        if (_lastBatch.From == watcher.NextRevision && _lastBatch.For?.CanShareBatchWith(watcher) == true)
+            return _lastBatch.Batch;
+        List<WatchEvent> events = [];
+        long next = Collect(watcher, events);
+        if (next == 0)
+            return null;
+        _lastBatch = (watcher, watcher.NextRevision, new WatchBatch { Revision = next - 1, Events = events.AsReadOnly() });
+        return _lastBatch.Batch;
+    }
+
+    // Returns the next revision to read, or 0 if the window does not cover the watch.
+    private long Collect(Watcher watcher, List<WatchEvent> events)
+    {
+        if (watcher.NextRevision < StartRevision || watcher.NextRevision >= EndRevision)
+            return 0;
+        bool needsPrevious = watcher.Options.IncludePrevious;
+        long bytes = 0;
+        long lastRevision = 0;
+        LinkedListNode<ChangeCacheSegment> firstNode = _segments.Last!;
+        while (firstNode.Value.StartRevision > watcher.NextRevision)
+            firstNode = firstNode.Previous!;
+        for (LinkedListNode<ChangeCacheSegment>? node = firstNode; node is not null; node = node.Next)
+        {
+            if (!node.Value.Coverage.Covers(watcher))
+                return node == firstNode ? 0 : node.Value.StartRevision;
+            foreach (WatchEvent change in node.Value.ChangesIn(watcher.Keys, watcher.NextRevision))
+            {
+                if (bytes >= watcher.Options.BatchBytesMax && change.Revision != lastRevision)
+                    return lastRevision + 1;
+                lastRevision = change.Revision;
+                bytes += change.Key.Length + (change.Current?.Value.Length ?? 0) + (needsPrevious ? change.Previous?.Value.Length ?? 0 : 0);
+                if (watcher.Accepts(change))
+                    events.Add(needsPrevious || change.Previous is null ? change : change.WithoutPrevious);
+            }
+        }
+        return EndRevision;
+    }
+}

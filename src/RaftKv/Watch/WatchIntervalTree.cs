@@ -1,0 +1,106 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Watch;
+
+/// <summary>
+/// An interval tree of the watched ranges: a treap ordered by start key, in which each node stores the highest end in its subtree. A search takes
+/// logarithmic time per matching range. Not thread-safe.
+/// </summary>
+internal sealed class WatchIntervalTree
+{
+    // A fixed seed makes the tree deterministic. The priorities are independent of the keys, which keeps the tree balanced.
+    private readonly SplittableRandom _priorityGenerator = new(1);
+    private Node? _root;
+
+    /// <summary>The total number of nodes that searches have visited.</summary>
+    public long VisitedNodeCount { get; private set; }
+
+    /// <summary>Adds a group. No other group in the tree may have the same range.</summary>
+    public void Add(WatcherGroup group)
+    {
+        (Node? before, Node? after) = Split(_root, group.Keys);
+        _root = Join(Join(before, new Node(group, _priorityGenerator.Next(int.MaxValue))), after);
+    }
+
+    public void Remove(WatcherGroup group) => _root = Remove(_root!, group);
+
+    public void Clear() => _root = null;
+
+    /// <summary>Collects the groups whose ranges contain a key.</summary>
+    public void Find(ReadOnlySpan<byte> key, List<WatcherGroup> found) => Find(_root, key, found);
+
+    private void Find(Node? node, ReadOnlySpan<byte> key, List<WatcherGroup> found)
+    {
+        for (; node is not null; node = node.Right)
+        {
+            VisitedNodeCount++;
+            if (node.MaxEndRange.End is { } end && end.Span.SequenceCompareTo(key) <= 0)
+                return;
+            Find(node.Left, key, found);
+            if (node.Group.Keys.Start.Span.SequenceCompareTo(key) > 0)
+                return;
+            if (node.Group.Keys.Contains(key))
+                found.Add(node.Group);
+        }
+    }
+
+    private static Node? Remove(Node node, WatcherGroup group)
+    {
+        if (node.Group == group)
+            return Join(node.Left, node.Right);
+        return Compare(group.Keys, node.Group.Keys) < 0
+            ? node.SetChildren(Remove(node.Left!, group), node.Right)
+            : node.SetChildren(node.Left, Remove(node.Right!, group));
+    }
+
+    private static (Node? Before, Node? After) Split(Node? node, KeyRange pivot)
+    {
+        if (node is null)
+            return default;
+        bool isAfter = Compare(pivot, node.Group.Keys) < 0;
+        (Node? before, Node? after) = Split(isAfter ? node.Left : node.Right, pivot);
+        return isAfter ? (before, node.SetChildren(after, node.Right)) : (node.SetChildren(node.Left, before), after);
+    }
+
+    private static Node? Join(Node? before, Node? after)
+    {
+        if (before is null || after is null)
+            return before ?? after;
+        return before.Priority > after.Priority
+            ? before.SetChildren(before.Left, Join(before.Right, after))
+            : after.SetChildren(Join(before, after.Left), after.Right);
+    }
+
+    private static int Compare(KeyRange left, KeyRange right) =>
+        left.Start.Span.SequenceCompareTo(right.Start.Span) is not 0 and var order ? order : CompareEnds(left, right);
+
+    // An unbounded end sorts after every other end.
+    private static int CompareEnds(KeyRange left, KeyRange right) =>
+        left.End is { } leftEnd && right.End is { } rightEnd
+            ? leftEnd.Span.SequenceCompareTo(rightEnd.Span)
+            : right.End.HasValue.CompareTo(left.End.HasValue);
+
+    private sealed class Node(WatcherGroup group, int priority)
+    {
+        public WatcherGroup Group { get; } = group;
+
+        public int Priority => priority;
+
+        public Node? Left { get; private set; }
+
+        public Node? Right { get; private set; }
+
+        /// <summary>The range with the highest end in this subtree.</summary>
+        public KeyRange MaxEndRange { get; private set; } = group.Keys;
+
+        public Node SetChildren(Node? left, Node? right)
+        {
+            (Left, Right) = (left, right);
+            MaxEndRange = MaxByEnd(MaxByEnd(Group.Keys, left), right);
+            return this;
+        }
+
+        private static KeyRange MaxByEnd(KeyRange keys, Node? child) =>
+            child is not null && CompareEnds(child.MaxEndRange, keys) > 0 ? child.MaxEndRange : keys;
+    }
+}

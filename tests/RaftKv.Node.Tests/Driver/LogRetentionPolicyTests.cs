@@ -1,0 +1,148 @@
+using RaftKv.Node.Driver;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Tests.Driver;
+
+/// <summary>When the log's prefix is released. Member 2 has applied everything, and member 3 is down.</summary>
+public sealed class LogRetentionPolicyTests
+{
+    private static readonly LogIndex Last = new(10);
+
+    private bool _isShort;
+    private bool _isLow;
+    private LogIndex _erased;
+
+    [Theory]
+    [InlineData(100, false)]
+    [InlineData(1 << 20, true)]
+    public void Even_a_few_entries_are_released_if_they_are_large(int entryBytes, bool go)
+    {
+        LogRetentionPolicy retention = Applied(entryBytes, givesState: true);
+        retention.OnPeerApplied(new NodeId(3), Last);
+
+        Assert.Equal(go ? Last : null, retention.TryBeginRelease(Last, nowTick: 1));
+    }
+
+    [Fact]
+    public void A_disk_space_shortage_immediately_releases_the_entries_that_all_members_have()
+    {
+        LogRetentionPolicy retention = Applied(100, givesState: true);
+        retention.OnPeerApplied(new NodeId(3), new LogIndex(2));
+        _isShort = true;
+
+        Assert.Equal(new LogIndex(2), retention.TryBeginRelease(Last, nowTick: 1));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_lasting_disk_space_shortage_releases_entries_if_lagging_members_can_get_a_snapshot(bool givesState)
+    {
+        LogRetentionPolicy retention = Applied(100, givesState);
+        Assert.Null(retention.TryBeginRelease(Last, nowTick: 100));
+        _isShort = true;
+
+        Assert.Null(retention.TryBeginRelease(Last, nowTick: 120));
+        Assert.Equal(givesState ? Last : null, retention.TryBeginRelease(Last, nowTick: 121));
+    }
+
+    [Fact]
+    public void Low_disk_space_reduces_the_log_retained_for_a_lagging_member()
+    {
+        LogRetentionPolicy retention = Applied(1 << 20, givesState: true);
+        Assert.Null(retention.TryBeginRelease(Last, nowTick: 1));
+        _isLow = true;
+
+        Assert.InRange(retention.TryBeginRelease(Last, nowTick: 2)!.Value.Value, 5, 9);
+    }
+
+    [Fact]
+    public void Low_disk_space_cancels_a_transfer_that_retains_too_much_of_the_log()
+    {
+        OpenSnapshot snapshot = new();
+        LogRetentionPolicy retention = Applied(1 << 20, givesState: true, snapshot);
+        retention.OnPeerApplied(new NodeId(3), Last);
+        Assert.Null(retention.TryBeginRelease(Last, nowTick: 100));
+        Assert.False(snapshot.IsCancelled);
+        _isLow = true;
+
+        Assert.Equal(Last, retention.TryBeginRelease(Last, nowTick: 101));
+        Assert.True(snapshot.IsCancelled);
+    }
+
+    [Theory]
+    [InlineData(5 << 20, true)]
+    [InlineData(20 << 20, false)]
+    public void A_transfer_that_retains_too_much_log_is_cancelled_unless_it_is_catching_up(long sentBytes, bool isCancelled)
+    {
+        OpenSnapshot snapshot = new(sentBytes);
+        LogRetentionPolicy retention = Applied(1 << 20, givesState: true, snapshot, keptBytesMax: 1 << 20);
+
+        Assert.Equal(isCancelled, retention.TryBeginRelease(Last, nowTick: 100) is not null);
+        Assert.Equal(isCancelled, snapshot.IsCancelled);
+    }
+
+    [Fact]
+    public void A_completed_transfer_retains_the_log_only_until_all_members_have_applied_beyond_it()
+    {
+        LogRetentionPolicy retention = Applied(1 << 20, givesState: true, new OpenSnapshot(sentBytes: 20 << 20), keptBytesMax: 1 << 20);
+        retention.OutgoingSnapshots.OnClosed(LogIndex.Zero, nowTick: 1);
+        Assert.Null(retention.TryBeginRelease(Last, nowTick: 2));
+
+        retention.OnPeerApplied(new NodeId(3), Last);
+
+        Assert.Equal(Last, retention.TryBeginRelease(Last, nowTick: 3));
+    }
+
+    [Fact]
+    public void An_erasure_cancels_a_transfer_of_an_older_snapshot()
+    {
+        OpenSnapshot snapshot = new();
+        LogRetentionPolicy retention = Applied(100, givesState: true, snapshot);
+        Assert.Null(retention.TryBeginRelease(Last, nowTick: 1));
+        _erased = Last;
+
+        Assert.Equal(Last, retention.TryBeginRelease(Last, nowTick: 2));
+        Assert.True(snapshot.IsCancelled);
+    }
+
+    private LogRetentionPolicy Applied(int entryBytes, bool givesState, OpenSnapshot? sent = null, long keptBytesMax = 256 << 20)
+    {
+        NodeId self = new(1);
+        RaftRestore three = new() { Configuration = Configuration.Of(1, 2, 3) };
+        RaftCore core = new(new RaftOptions { Self = self, Session = 1 }, three, new SplittableRandom(1));
+        NodeDriverOptions options = new()
+        {
+            Self = self,
+            Session = 1,
+            GivesState = givesState,
+            LogBytesKeptMax = keptBytesMax,
+            LogBytesKeptWhenLow = 3 << 20,
+            IsShortOfSpace = () => _isShort,
+            IsLowOnSpace = () => _isLow,
+            ErasedThrough = () => _erased,
+        };
+        LogRetentionPolicy retention = new(options, core.Status);
+        if (sent is not null)
+            retention.OutgoingSnapshots.OnOpened(sent, nowTick: 0);
+        retention.OnApplying([.. Enumerable.Range(1, (int)Last.Value)
+            .Select(index => new Entry(new LogPosition(new Term(1), new LogIndex(index)), EntryKind.Command, new byte[entryBytes]))]);
+        retention.OnCheckpointed(Last);
+        retention.OnPeerApplied(new NodeId(2), Last);
+        return retention;
+    }
+
+    private sealed class OpenSnapshot(long sentBytes = 0) : StateOpenedInput(LogPosition.Zero)
+    {
+        public bool IsCancelled { get; private set; }
+
+        internal override long BytesSent => sentBytes;
+
+        internal override void Cancel(string reason) => IsCancelled = true;
+
+        protected internal override void Admit(Configuration configuration) => throw new NotSupportedException();
+
+        protected internal override void Refuse() => throw new NotSupportedException();
+    }
+}

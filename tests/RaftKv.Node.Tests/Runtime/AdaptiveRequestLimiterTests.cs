@@ -1,0 +1,74 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Limits;
+using RaftKv.Node.Tests.Support;
+
+namespace RaftKv.Node.Tests.Runtime;
+
+/// <summary>Source: <see cref="AdaptiveRequestLimiter"/> and the condition that shrinks it.</summary>
+public sealed class AdaptiveRequestLimiterTests
+{
+    private const int Overhead = AdaptiveRequestLimiter.OverheadBytes;
+
+    [Fact]
+    public void The_limit_bounds_the_count_and_size_of_requests_and_frees_their_capacity()
+    {
+        MemoryQuota memory = new(6400);
+        AdaptiveRequestLimiter limit = new(2, memory);
+        Assert.False(limit.TryEnter(6401 - Overhead));
+        Assert.True(limit.TryEnter(1000));
+        Assert.False(limit.TryEnter(5000));
+        Assert.True(limit.TryEnter(40));
+        Assert.False(limit.TryEnter(0));
+        limit.Leave(1000);
+        Assert.Equal((1, 40 + Overhead), (limit.Count, memory.UsedBytes));
+        Assert.True(limit.TryEnter(0));
+    }
+
+    [Fact]
+    public void A_group_takes_at_most_half_of_the_memory_that_other_groups_leave_free()
+    {
+        MemoryQuota memory = new(64 * Overhead);
+        AdaptiveRequestLimiter one = new(1000, memory);
+        AdaptiveRequestLimiter two = new(1000, memory);
+        Assert.Equal(32, Enumerable.Range(0, 1000).Count(_ => one.TryEnter(0)));
+        Assert.Equal(16, Enumerable.Range(0, 1000).Count(_ => two.TryEnter(0)));
+        Assert.Equal(48 * Overhead, memory.UsedBytes);
+        for (int i = 0; i < 32; i++)
+            one.Leave(0);
+        Assert.Equal(16, Enumerable.Range(0, 1000).Count(_ => two.TryEnter(0)));
+    }
+
+    [Fact]
+    public void The_limit_shrinks_during_a_backlog_never_reaches_zero_and_grows_back()
+    {
+        AdaptiveRequestLimiter limit = new(6400, new MemoryQuota(1 << 30));
+        for (int tick = 0; tick < 100; tick++)
+            limit.AdjustLimits(isBacklogged: true);
+        Assert.Equal(100, Enumerable.Range(0, 6400).Count(_ => limit.TryEnter(1)));
+        for (int tick = 0; tick < 100; tick++)
+            limit.AdjustLimits(isBacklogged: false);
+        Assert.Equal(6300, Enumerable.Range(0, 6400).Count(_ => limit.TryEnter(1)));
+        AdaptiveRequestLimiter small = new(1, new MemoryQuota(2000));
+        small.AdjustLimits(isBacklogged: true);
+        Assert.True(small.TryEnter(1000));
+    }
+
+    [Fact]
+    public void A_member_is_behind_while_a_proposal_is_pending_beyond_half_its_timeout()
+    {
+        ScriptedMember member = new();
+        AwaitedProposal proposal = new(1);
+        member.Input(proposal);
+        for (int tick = 0; tick < 25; tick++)
+        {
+            Assert.False(member.Driver.IsBehind);
+            member.Input(TickInput.Instance);
+        }
+        member.Input(TickInput.Instance);
+        Assert.True(member.Driver.IsBehind);
+        for (int tick = 0; tick < 25; tick++)
+            member.Input(TickInput.Instance);
+        Assert.True(proposal.HasEnded);
+        Assert.False(member.Driver.IsBehind);
+    }
+}

@@ -1,0 +1,73 @@
+using System.Buffers;
+using System.Net.Sockets;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Tests.Transport;
+
+/// <summary>Source: docs/internals/wire.md, Refusals.</summary>
+public sealed class HandshakeRefusalTests
+{
+    private static readonly WireFormat Format = WireFormat.ForHandshake("orders");
+
+    [Theory]
+    [InlineData("it does not speak TLS", null, 1)]
+    [InlineData("it has another shared secret", null, 2)]
+    [InlineData("it says it is member 2, which is no other member here", null, 3)]
+    [InlineData("two processes say that they are member 2, one at 10.0.0.1:7001 and one that connects from 10.0.0.2", null, 4)]
+    [InlineData("member 2 has an empty data directory and does not belong to the cluster orders of member 1; add it", null, 5)]
+    [InlineData("it belongs to another cluster: member 1 holds the data of the cluster orders-2", null, 5)]
+    [InlineData("it belongs to another cluster: member 3 holds the data of the cluster orders-2", null, 0)]
+    [InlineData("it belongs to another cluster", null, 6)]
+    [InlineData("a frame is malformed", null, 7)]
+    [InlineData("it did not show that it knows the shared secret", null, 8)]
+    [InlineData("it serves no operators on this port", null, 9)]
+    [InlineData("its cluster has neither a shared secret nor certificates, so it serves no operators", null, 10)]
+    [InlineData("any other words", 5, 5)]
+    [InlineData("it has another shared secret", 0, 0)]
+    public async Task The_refusal_code_takes_precedence_over_the_text_of_an_earlier_release(string text, int? sent, int understood)
+    {
+        using Socket listener = Loopback.Bind();
+        listener.Listen();
+        TcpTransportOptions options = new()
+        {
+            Self = new NodeId(2),
+            ClusterId = "orders",
+            Peers = TcpMember.Map(),
+            Listener = null!,
+            Seed = 1,
+            HandshakeTimeout = Until.WaitLimit,
+        };
+        Task<(PeerConnection?, HandshakeRefusal? Refusal)> dialing = Task.Run(() =>
+            new PeerConnector(options, () => "").TryConnect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default));
+
+        using (PeerConnection accepted = PeerConnection.FromSocket(await listener.AcceptAsync(), 0))
+        {
+            HandshakeRefusal.Send(accepted, Format, text, (RefusalCode?)sent);
+            accepted.Linger();
+        }
+
+        HandshakeRefusal refusal = (await dialing).Refusal!;
+        Assert.Equal((HandshakeRefusal.RemotePrefix + text, (RefusalCode)understood, true), (refusal.Text, refusal.Code, refusal.IsRemote));
+    }
+
+    [Fact]
+    public async Task A_connection_with_unread_bytes_ends_after_the_refusal_without_a_reset()
+    {
+        await using TcpMember member = new(1) { SharedSecret = "correct horse battery staple", EncryptsBySecret = true };
+        member.Start();
+        using Socket plain = await Loopback.ConnectAsync(member.Address);
+        await plain.SendAsync(new byte[100]);
+
+        using MemoryStream received = new();
+        await using NetworkStream stream = new(plain);
+        await stream.CopyToAsync(received);
+
+        ReadOnlySequence<byte> frames = new(received.ToArray());
+        Assert.Equal(FrameStatus.Done, Frame.TryRead(ref frames, Format, HandshakeRequest.BytesMax, out FrameKind first, out _));
+        Assert.Equal(
+            FrameStatus.Done, Frame.TryRead(ref frames, Format, HandshakeRequest.BytesMax, out FrameKind second, out ReadOnlySequence<byte> code));
+        Assert.Equal((FrameKind.Refusal, FrameKind.RefusalCode, "01"), (first, second, Convert.ToHexString(code.ToArray())));
+    }
+}
