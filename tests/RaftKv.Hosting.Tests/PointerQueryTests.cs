@@ -11,7 +11,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed class PointerQueryTests
 {
     // Two PTR records. Their owner is a pointer to the question, and the second name ends in a pointer into the first.
-    private static byte[] Responds(int at) =>
+    private static byte[] PtrRecords(int at) =>
     [
         0xC0, 12, 0, 12, 0, 1, 0, 0, 0, 9, 0, 11, 4, .. "node"u8, 4, .. "test"u8, 0,
         0xC0, 12, 0, 12, 0, 1, 0, 0, 0, 9, 0, 9, 1, .. "a"u8, 4, .. "etcd"u8, 0xC0, (byte)(at + 17),
@@ -25,7 +25,7 @@ public sealed class PointerQueryTests
         IReadOnlyList<string> names = await QueryAsync(address, query =>
         {
             Assert.Contains(question, Encoding.ASCII.GetString(query), StringComparison.Ordinal);
-            return Response(query, Responds(query.Length));
+            return Response(query, PtrRecords(query.Length));
         });
 
         Assert.Equal(["node.test", "a.etcd.test"], names);
@@ -35,22 +35,23 @@ public sealed class PointerQueryTests
     public async Task A_truncated_looping_or_mismatched_response_yields_no_names()
     {
         for (int missing = 1; missing < 80; missing++)
-            Assert.Empty(await QueryAsync("10.1.2.3", query => Response(query, Responds(query.Length))[..^missing]));
+            Assert.Empty(await QueryAsync("10.1.2.3", query => Response(query, PtrRecords(query.Length))[..^missing]));
         Assert.Empty(await QueryAsync("10.1.2.3", query => Response(query, [0xC0, (byte)query.Length])));
-        Assert.Empty(await QueryAsync("10.1.2.3", query => Response([(byte)~query[0], .. query[1..]], Responds(query.Length))));
+        Assert.Empty(await QueryAsync("10.1.2.3", query => Response([(byte)~query[0], .. query[1..]], PtrRecords(query.Length))));
     }
 
     [Fact]
     public async Task A_truncated_response_is_requested_again_over_TCP()
     {
-        using TcpListener listener = new(FreePorts.Pick(1)[0]);
+        // The test needs the same port for TCP and UDP, and the reservation itself holds the first UDP port of the block.
+        using TcpListener listener = new(IPAddress.Loopback, FreePorts.ReserveBlock() + 1);
         listener.Start();
         Task served = OnThread(() =>
         {
             using TcpClient client = listener.AcceptTcpClient();
             using BinaryReader reader = new(client.GetStream());
             byte[] query = reader.ReadBytes(reader.ReadBytes(2)[1]);
-            byte[] response = Response(query, Responds(query.Length));
+            byte[] response = Response(query, PtrRecords(query.Length));
             client.GetStream().Write([0, (byte)response.Length, .. response]);
         });
 
@@ -61,7 +62,7 @@ public sealed class PointerQueryTests
         Assert.Equal(["node.test", "a.etcd.test"], names);
     }
 
-    private static byte[] Response(byte[] query, byte[] responses) => [.. query[..2], 0x81, 0x80, 0, 1, 0, 2, .. query[8..], .. responses];
+    private static byte[] Response(byte[] query, byte[] records) => [.. query[..2], 0x81, 0x80, 0, 1, 0, 2, .. query[8..], .. records];
 
     private static Task OnThread(Action serve) =>
         Task.Factory.StartNew(serve, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
