@@ -265,7 +265,7 @@ public sealed partial class ObjectUpgradeTests
         JsonElement listed = JsonDocument.Parse(_world.Run(new ValueTask<Stream>(operations.ReadLogAsync("shop")))).RootElement[0];
         string position = listed.GetProperty("position").GetString()!;
 
-        Assert.Contains($"The Pay at {position} throws ArgumentOutOfRangeException here", strict.Fault!.Message, StringComparison.Ordinal);
+        Assert.Contains($"The Pay at {position} throws ArgumentOutOfRangeException on this replica", strict.Fault!.Message, StringComparison.Ordinal);
         Assert.Throws<RaftKvException>(() => Run(operations.SkipCommandAsync("shop", "1.7")));
         Run(operations.SkipCommandAsync("shop", position));
 
