@@ -25,7 +25,7 @@ internal static class WalDirectoryLocator
             : Path.Combine(walDirectory, DataDirectoryLayout.StoreFolderName);
 
     /// <summary>Returns the log directory for a starting server, or null to keep the log in the store.</summary>
-    public static string? GetStartupPath(string dataDirectory, string? walDirectory)
+    public static string? ResolveWalPath(string dataDirectory, string? walDirectory)
     {
         string defaultWalPath = Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), "wal");
         bool isLogInStore = Directory.Exists(defaultWalPath) && Directory.EnumerateFiles(defaultWalPath, "*.wal").Any();

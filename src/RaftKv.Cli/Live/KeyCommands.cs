@@ -48,12 +48,13 @@ internal static class KeyCommands
     {
         (Option<bool> isHex, Option<long> revision, Option<bool> allowStale) = (HexOption(), RevisionOption(), SerializableOption());
         Argument<string> prefix = new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
-        Option<bool> hasValues = new("--values") { Description = "print each key with its value, separated by a tab" };
+        Option<bool> valuesOption = new("--values") { Description = "print each key with its value, separated by a tab" };
         Option<int> limit = new("--limit") { Description = "the maximum number of keys" };
-        Command command = new("list", "list keys, all at one revision") { prefix, hasValues, limit, revision, allowStale, isHex };
+        Command command = new("list", "list keys, all at one revision") { prefix, valuesOption, limit, revision, allowStale, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (bool includeValues, bool hex, bool isJson, bool isFirst) = (parsed.GetValue(hasValues), parsed.GetValue(isHex), format == "json", true);
+            (bool includeValues, bool hex, bool isJson, bool isFirst) =
+                (parsed.GetValue(valuesOption), parsed.GetValue(isHex), format == "json", true);
             RangeOptions readOptions = new()
             {
                 KeysOnly = !includeValues,

@@ -57,7 +57,7 @@ internal static class ForceNewClusterCommand
         if (serverIdentity is null && cluster is null)
             throw new SettingsException("An application's new cluster needs a new name, so that the old members cannot join it; give --cluster-id.");
         if (serverIdentity is not null && cluster is not null)
-            throw new SettingsException("A server generates its new cluster ID; remove --cluster-id.");
+            throw new SettingsException("Only an embedded store needs a new cluster ID, because a server generates one; remove --cluster-id.");
         if (serverIdentity is not null && EtcdFileChangeDetector.MayBeNewerThanStore(dataDirectory, null))
         {
             throw new IOException(

@@ -133,7 +133,7 @@ internal sealed class ServerSettings
     private KeyValueStoreOptions DerivedOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) => new()
     {
         DataDirectory = StoreDirectory,
-        LogDirectory = Directories.WalDirectoryLocator.GetStartupPath(DataDirectory, LogDirectory),
+        LogDirectory = Directories.WalDirectoryLocator.ResolveWalPath(DataDirectory, LogDirectory),
         DescribeRollbackCopies = () => Directories.RollbackCopyFinder.Describe(DataDirectory, LogDirectory),
         ClusterId = identity.StoreName,
         NodeId = new NodeId(identity.NodeId),

@@ -75,8 +75,8 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
             {
                 hash = Crc32C.Compute(Crc32C.Compute(hash, cursor.Key), cursor.Value);
                 entries++;
-                if (bucket == EtcdDatabase.Keys && EtcdDatabase.TryReadPlace(cursor.Key, out long newest, out _, out _))
-                    revision = newest;
+                if (bucket == EtcdDatabase.Keys && EtcdDatabase.TryReadPlace(cursor.Key, out long entryRevision, out _, out _))
+                    revision = entryRevision;
             }
         }
         return new EtcdSnapshotStatus(hash, revision, entries, _database.UsedBytes);

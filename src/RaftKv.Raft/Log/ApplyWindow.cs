@@ -9,7 +9,7 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
     private readonly Queue<ApplyBatch> _batches = new();
     private ReadOnlyMemory<Entry> _fetchedEntries;
     private LogRange? _requestedRange;
-    private bool _mayRetry;
+    private bool _mayRetryFetch;
 
     /// <summary>The limit on <see cref="OutstandingBytes"/>. A single entry may exceed it.</summary>
     public long BytesMax { get; set; } = bytesMax;
@@ -45,8 +45,8 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
         if (range != _requestedRange)
             return;
         // An empty result means that the log cannot be read now. Retry on the next tick.
-        _mayRetry = entries.IsEmpty;
-        if (_mayRetry)
+        _mayRetryFetch = entries.IsEmpty;
+        if (_mayRetryFetch)
             return;
         _requestedRange = null;
         _fetchedEntries = entries;
@@ -90,9 +90,9 @@ internal sealed class ApplyWindow(LogIndex applied, long bytesMax)
 
     public void Tick()
     {
-        if (!_mayRetry)
+        if (!_mayRetryFetch)
             return;
-        _mayRetry = false;
+        _mayRetryFetch = false;
         _requestedRange = null;
     }
 

@@ -200,11 +200,11 @@ internal sealed class LeaderMembershipManager(Protocol protocol, Replicator repl
     // must be recorded first. A member whose log lacks the group identity can then be recognized by its disk identity.
     private Configuration? WithIdentity(Configuration configuration)
     {
-        bool isDue = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
+        bool needsIdentity = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
             && configuration.Format.Library >= ConfigurationCodec.IdentityFormat
             && Array.TrueForAll(
                 configuration.Members(), member => configuration.IncarnationOf(member) != 0 || protocol.PeerFormats.IsNeverSeenVoter(member));
-        if (!isDue)
+        if (!needsIdentity)
             return null;
         MutableConfiguration draft = new(configuration);
         draft.SetIdentity(protocol.Options.GroupIdentity, protocol.Configurations.HasMembershipChanged);

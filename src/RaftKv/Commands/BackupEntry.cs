@@ -60,7 +60,7 @@ internal readonly struct BackupEntry
         FieldReader reader = new(source.Slice(LengthPrefixBytes, length));
         entry = Read(ref reader);
         if (!reader.IsFullyRead || !entry.IsValid)
-            throw new InvalidDataException("an entry cannot be read");
+            throw new InvalidDataException("a backup entry is malformed");
         source = source[(LengthPrefixBytes + length)..];
         return true;
     }

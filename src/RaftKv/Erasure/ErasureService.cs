@@ -24,12 +24,12 @@ internal sealed class ErasureService(
     /// <inheritdoc cref="KeyValueStore.EraseAsync"/>
     public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout, bool isForced, CancellationToken cancellationToken)
     {
-        TimeSpan patience = timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout ?? DefaultTimeout;
-        ArgumentOutOfRangeException.ThrowIfLessThan(patience, TimeSpan.Zero, nameof(timeout));
+        TimeSpan effectiveTimeout = timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout ?? DefaultTimeout;
+        ArgumentOutOfRangeException.ThrowIfLessThan(effectiveTimeout, TimeSpan.Zero, nameof(timeout));
         await starter.RequestAsync(isForced, cancellationToken).InPlace();
         // Even with a short timeout, the history is compacted when the call returns, unless the backups hold the erasure up.
         await WaitAsync(status => status.PendingReason is null || status.IsBlockedByBackup, starter.StartTimeout, cancellationToken).InPlace();
-        return await WaitAsync(static status => !status.IsRunning, patience, cancellationToken).InPlace();
+        return await WaitAsync(static status => !status.IsRunning, effectiveTimeout, cancellationToken).InPlace();
     }
 
     /// <inheritdoc cref="KeyValueStore.GetErasureStatusAsync"/>

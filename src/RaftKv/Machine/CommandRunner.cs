@@ -49,7 +49,7 @@ internal sealed class CommandRunner
     public StoredAlarmTable Alarms { get; }
 
     /// <summary>The current rules for dropping old values. Null if they must be read from the store.</summary>
-    public TransientValues[]? OldValueDropRules { get; set; }
+    public TransientValues[]? TransientValueRules { get; set; }
 
     /// <summary>Whether a command of the batch may have changed a record.</summary>
     public bool TouchesRecords { get; private set; }
@@ -73,14 +73,14 @@ internal sealed class CommandRunner
     {
         _transaction.BeginCommand();
         _journal?.BeginCommand(entry.Position.Index.Value);
-        if (entry.Format >= MachineFormat.Fourth && (OldValueDropRules ??= TransientValueRuleRecords.Read(_transaction)) != _appliedDropRules)
-            _transaction.DropOldValues(_appliedDropRules = OldValueDropRules);
+        if (entry.Format >= MachineFormat.Fourth && (TransientValueRules ??= TransientValueRuleRecords.Read(_transaction)) != _appliedDropRules)
+            _transaction.DropOldValues(_appliedDropRules = TransientValueRules);
         if (TryApplyPlainPut(entry, out StoreResult putResult))
             return putResult;
         if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out SessionStamp stamp) != OperationStatus.Done)
             return _operations.Refuse(StoreCommandStatus.Malformed, 0);
         if (command is ChangeRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
-            (TouchesRecords, OldValueDropRules) = (true, null);
+            (TouchesRecords, TransientValueRules) = (true, null);
         if (command is WriteBlobsCommand or LoadBackupCommand)
             _journal?.MarkGap();
         long revision = _transaction.Revision;
@@ -160,7 +160,7 @@ internal sealed class CommandRunner
         WriteBlobsCommand write => Apply(write),
         EraseCommand erase => Apply(erase),
         LoadBackupCommand load =>
-            BackupLoader.Apply(_transaction, Leases, load, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var refusal
+            RestoreChunkApplier.Apply(_transaction, Leases, load, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var refusal
             ? _operations.Refuse(refusal, 0)
             : _operations.Success(null),
         _ => _operations.Refuse(StoreCommandStatus.Malformed, 0),

@@ -274,7 +274,7 @@ public sealed class KeyValueStateMachine
             journal?.BeginBatch(Store);
             CommandRunner runner = new(transaction, sessions, _alarms, ThrowIfAborted, Settings.ResponseBytesMax, journal)
             {
-                OldValueDropRules = _cachedStore == Store ? _dropRules : null,
+                TransientValueRules = _cachedStore == Store ? _dropRules : null,
             };
             _cachedStore = null;
             for (int i = from; i < commands.Length; i++)
@@ -300,7 +300,7 @@ public sealed class KeyValueStateMachine
             hasErasureProgress = runner.HasErasureStep || runner.TouchesRecords;
             Volatile.Write(ref _userErasureRequestRevision, runner.UserErasureRequestRevision ?? _userErasureRequestRevision);
             (hasErasureStep, _erasure) = (runner.HasErasureStep, runner.Erasure ?? _erasure);
-            (_sessions, _dropRules, _cachedStore) = (sessions, runner.OldValueDropRules, Store);
+            (_sessions, _dropRules, _cachedStore) = (sessions, runner.TransientValueRules, Store);
         }
         Rewriter?.Record(commands[from..]);
         Interlocked.Add(ref _commandBytesSinceCheckpoint, bytes);

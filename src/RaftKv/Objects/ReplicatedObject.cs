@@ -164,7 +164,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             ICommand<TState> copy = _codec.ReadCommand(bytes, isFromThisBuild: true);
             return copy.GetType() == command.GetType()
                 ? (bytes, copy)
-                : throw new InvalidDataException($"The command is deserialized as a different type, {copy.GetType().Name}.");
+                : throw new InvalidDataException($"The command {command.GetType().Name} is deserialized as a different type, {copy.GetType().Name}.");
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

@@ -65,7 +65,7 @@ public sealed class StoreRecords
         {
             EncodeName(change.Name);
             if (!names.Add(change.Name))
-                throw new InvalidRequestException(RequestError.DuplicateKey, $"The record '{change.Name}' appears twice in one change.");
+                throw new InvalidRequestException(RequestError.DuplicateKey, $"The record '{change.Name}' appears twice in the list of changes.");
         }
         StoreResult result = await _proposer.ProposeAsync(new ChangeRecordsCommand(changes), cancellationToken).InPlace();
         return result.Status == StoreCommandStatus.RecordChanged ? null : StoreProposer.EnsureApplied(result).NumericResult;

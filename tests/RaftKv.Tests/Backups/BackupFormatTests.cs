@@ -54,7 +54,7 @@ public sealed class BackupFormatTests
             byte[] piece = Entries().ToArray();
             piece[random.NextUInt64() % (ulong)piece.Length] = (byte)random.NextUInt64();
             using MvccWriteTransaction batch = store.BeginWrite();
-            StoreCommandStatus status = BackupLoader.Apply(batch, new StoredLeaseTable(batch), new LoadBackupCommand(default, 0, piece), 1);
+            StoreCommandStatus status = RestoreChunkApplier.Apply(batch, new StoredLeaseTable(batch), new LoadBackupCommand(default, 0, piece), 1);
             Assert.True(status == StoreCommandStatus.Applied || batch.Revision == 1);
             applied += status == StoreCommandStatus.Applied ? 1 : 0;
         }
@@ -63,7 +63,8 @@ public sealed class BackupFormatTests
 
         Assert.InRange(applied, 100, 1900);
         Assert.Equal(
-            StoreCommandStatus.RecordChanged, BackupLoader.Apply(used, new StoredLeaseTable(used), new LoadBackupCommand(default, 0, Entries()), 1));
+            StoreCommandStatus.RecordChanged,
+            RestoreChunkApplier.Apply(used, new StoredLeaseTable(used), new LoadBackupCommand(default, 0, Entries()), 1));
         Assert.NotEqual(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(new LoadBackupCommand(default, 0, default)), 3, out _));
     }
 

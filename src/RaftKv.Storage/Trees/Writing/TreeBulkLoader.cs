@@ -15,7 +15,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     private readonly int _pageSizeBytes;
     private readonly NodePageBuilder _builder;
     private readonly List<BulkLoadPageBuffer> _levels = [];
-    private readonly PageWriteCoalescer _staging;
+    private readonly PageWriteCoalescer _writeCoalescer;
     private readonly byte[] _lastKey = new byte[TreeLimits.KeyBytesMax];
     private int _lastKeyLength;
     private (byte[] Key, byte[] Run) _leafSeparator = ([], []);    // the separator between the open leaf and the previous leaf
@@ -31,7 +31,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         _tree = tree;
         _pageSizeBytes = store.PageSizeBytes;
         _builder = new NodePageBuilder(_pageSizeBytes, 1);
-        _staging = new PageWriteCoalescer(store.File);
+        _writeCoalescer = new PageWriteCoalescer(store.File);
     }
 
     /// <summary>Entries added so far.</summary>
@@ -75,7 +75,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
             if (level + 1 < _levels.Count)
                 AddClosedPageToParent(level);
         }
-        _staging.Write();
+        _writeCoalescer.Write();
         _transaction.Trees[_tree] = new TreeRoot(root, Count);
     }
 
@@ -130,7 +130,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         _store.Space.EnsureSpace(1, fromReserve: false);
         uint page = _store.FreeList.Take();
         _transaction.Created.Add(page);
-        NodePage staged = _staging.Stage(page);
+        NodePage staged = _writeCoalescer.Stage(page);
         _builder.Build(staged, openPage.Entries, page, level, _transaction.Number);
         var pointer = new PagePointer(page, PageChecksum.Of(new ReadOnlySpan<byte>(staged.Start, _pageSizeBytes)));
         (byte[] key, byte[] overflow) = level == 0 ? _leafSeparator : KeyOf(openPage.First);
@@ -151,6 +151,6 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         foreach (BulkLoadPageBuffer level in _levels)
             level.Dispose();
         _builder.Dispose();
-        _staging.Dispose();
+        _writeCoalescer.Dispose();
     }
 }

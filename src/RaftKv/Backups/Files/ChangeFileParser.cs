@@ -23,7 +23,7 @@ internal static class ChangeFileParser
             buffer.Write(rest.Span);
         }
         if (buffer.WrittenCount > 0)
-            throw new InvalidDataException("it lacks its last entry");
+            throw new InvalidDataException("the change file is truncated");
     }
 
     /// <summary>

@@ -56,7 +56,8 @@ internal static class LeaseAndRecordTables
         });
 
     public static void PutLease(MvccWriteTransaction batch, long id, long timeToLive, long? remaining = null) =>
-        batch.PutBlob(BlobNames.Lease(id), new LeaseRecord(timeToLive, BackupLoader.RestoredRecordVersion, remaining ?? timeToLive).Encode().Span);
+        batch.PutBlob(
+            BlobNames.Lease(id), new LeaseRecord(timeToLive, RestoreChunkApplier.RestoredRecordVersion, remaining ?? timeToLive).Encode().Span);
 
     /// <summary>Gives every lease its full time to live.</summary>
     public static void RenewLeases(MvccWriteTransaction batch)
@@ -66,7 +67,7 @@ internal static class LeaseAndRecordTables
     }
 
     public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
-        batch.PutBlob(BlobNames.Record(name), StoredRecordTable.Encode(value, BackupLoader.RestoredRecordVersion));
+        batch.PutBlob(BlobNames.Record(name), StoredRecordTable.Encode(value, RestoreChunkApplier.RestoredRecordVersion));
 
     /// <summary>Deletes all blobs whose names begin with the prefix.</summary>
     public static void Clear(MvccWriteTransaction batch, ReadOnlyMemory<byte> prefix)

@@ -13,8 +13,8 @@ namespace RaftKv.Backups;
 
 /// <summary>
 /// Delays the opening of a new cluster's member until the backup is restored. The cluster is bootstrapped empty, as usual. The leader chooses the
-/// state, builds it in a scratch directory, and replicates it through the log (<see cref="BackupLoader"/>). After a failover, the next leader resumes
-/// with the same state.
+/// state, builds it in a scratch directory, and replicates it through the log (<see cref="RestoreChunkApplier"/>). After a failover, the next leader
+/// resumes with the same state.
 /// </summary>
 internal sealed class BootstrapRestore(
     IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)

@@ -41,7 +41,7 @@ internal sealed class ChangeFileReplayer(MvccStore store, long revision, bool ke
                 Commit();
         }
         if (!hasEnded)
-            throw new InvalidDataException("it lacks its last entry");
+            throw new InvalidDataException("the change file is truncated");
         if (partial is not null)
             Warning = partial.Complete(_batch) ?? Warning;
     }

@@ -21,7 +21,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     private volatile ReplicaRosterView _current = new(0, null, 0, null, []);
     private volatile bool _needsProbe;
 
-    /// <inheritdoc cref="ReplicaDeclaration.ReplicaId"/>
+    /// <inheritdoc cref="ObjectReplicaDescriptor.ReplicaId"/>
     /// <remarks>
     /// Bits 46 and 47 are clear, so that incrementing the ID never sets the flag in an entry's key. Release dc9170f0 reads the top 16 bits as a build
     /// ID. It therefore treats this replica as another build, and records every outcome while this replica runs.
@@ -33,10 +33,10 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
 
     public ReplicaRosterView Current => _current;
 
-    /// <inheritdoc cref="ReplicaDeclaration.StalledAtRevision"/>
+    /// <inheritdoc cref="ObjectReplicaDescriptor.StalledAtRevision"/>
     public long StalledAtRevision { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    /// <inheritdoc cref="ReplicaDeclaration.IsPriorityRecorder"/>
+    /// <inheritdoc cref="ObjectReplicaDescriptor.IsPriorityRecorder"/>
     public bool IsPriorityRecorder { get; set; }
 
     /// <summary>Whether the store has this replica's current declaration.</summary>
@@ -68,14 +68,15 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
             ObjectSchema? mergedSchema = stored is null ? null
                 : stored.ModRevision == old.SchemaRevision ? old.StoredSchema
                 : ObjectSchema.Read(ObjectValueEnvelope.Open(stored).ReadBytes());
-            ReplicaDeclaration[] all = [.. pairs.Select(ReplicaDeclaration.Read)];
-            ReplicaDeclaration? local = Array.Find(all, entry => entry.ReplicaId == ReplicaId && entry.MemberId == _host.Node.Status.NodeId.Value);
+            ObjectReplicaDescriptor[] all = [.. pairs.Select(ObjectReplicaDescriptor.Read)];
+            ObjectReplicaDescriptor? local = Array.Find(
+                all, entry => entry.ReplicaId == ReplicaId && entry.MemberId == _host.Node.Status.NodeId.Value);
             PeerReplicaInfo[] others =
                 [.. all.Where(entry => entry != local).Select(entry => Array.Find(old.Others, known => IsSame(known, entry)) ?? CompareWith(entry))];
             return _current = new ReplicaRosterView(revision, mergedSchema, stored?.ModRevision ?? 0, local, others);
         }
 
-        static bool IsSame(PeerReplicaInfo known, ReplicaDeclaration read) =>
+        static bool IsSame(PeerReplicaInfo known, ObjectReplicaDescriptor read) =>
             known.Declaration.ReplicaId == read.ReplicaId && known.Declaration.StoredAtRevision == read.StoredAtRevision;
     }
 
@@ -94,7 +95,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
         }
         await new ReadThreadAwaitable(_host.Node, default);
         PeerReplicaInfo[] others = Refresh().Others;
-        ReplicaDeclaration[] stopped = [.. others.Select(static other => other.Declaration).Where(HasStopped)];
+        ObjectReplicaDescriptor[] stopped = [.. others.Select(static other => other.Declaration).Where(HasStopped)];
         HasPropertiesOthersWouldDrop |= others.Any(
             other => other.LacksLocalProperty && stopped.Any(former => former.Schema?.FindMemberUnknownTo(other.Declaration.Schema!) is not null));
         (HasDeclared, IsDeclarationRejected) = (true, false);
@@ -105,7 +106,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     {
         await ExtendSchemaAsync().InPlace();
         long member = _host.Node.Status.NodeId.Value;
-        ReplicaDeclaration local = new()
+        ObjectReplicaDescriptor local = new()
         {
             MemberId = member, ReplicaId = ReplicaId, LatestVersion = LatestVersion, StalledAtRevision = StalledAtRevision,
             IsPriorityRecorder = IsPriorityRecorder,
@@ -123,7 +124,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     public async Task<Dictionary<long, ObjectVersionProber.Response?>> ProbeAndPruneAsync()
     {
         _needsProbe = false;
-        ReplicaDeclaration[] declared = [.. _current.Others.Select(static other => other.Declaration)];
+        ObjectReplicaDescriptor[] declared = [.. _current.Others.Select(static other => other.Declaration)];
         Dictionary<long, ObjectVersionProber.Response?> responses = await scheduler.Prober.QueryAsync(keys.Name).InPlace();
         // Keep the declaration of a member that is reopening the object, because that member replaces the declaration itself.
         await DeleteAsync(
@@ -161,7 +162,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
             other is { ExtraPropertyPath: not null, Declaration.StalledAtRevision: 0 } && IsActive(other, mustBeReachable: false));
 
     /// <summary>
-    /// A running replica that gets a head start over this one (<see cref="ReplicaDeclaration.IsPriorityRecorder"/>); null if there is none.
+    /// A running replica that gets a head start over this one (<see cref="ObjectReplicaDescriptor.IsPriorityRecorder"/>); null if there is none.
     /// </summary>
     public PeerReplicaInfo? FindPriorityRecorder() =>
         IsPriorityRecorder
@@ -175,7 +176,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     public bool IsUnreachable(long member) =>
         member != _host.Node.Status.NodeId.Value && _host.Node.Status.Health?.Absent.Contains(new NodeId(member)) == true;
 
-    private PeerReplicaInfo CompareWith(ReplicaDeclaration other)
+    private PeerReplicaInfo CompareWith(ObjectReplicaDescriptor other)
     {
         bool differs = schema is not null && !other.SchemaBytes.IsEmpty && !other.SchemaBytes.Span.SequenceEqual(schemaBytes.Span);
         return new PeerReplicaInfo(other, other.LatestVersion != LatestVersion || differs, differs)
@@ -198,7 +199,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// A restored store has the declarations of the original cluster, whose members may have the same IDs. They are recognized by their age: at least
     /// RevisionBump revisions. If a running replica's declaration gets that old and is deleted, the replica stores it again.
     /// </remarks>
-    public bool HasStopped(ReplicaDeclaration declared) => declared.MemberId == _host.Node.Status.NodeId.Value
+    public bool HasStopped(ObjectReplicaDescriptor declared) => declared.MemberId == _host.Node.Status.NodeId.Value
         ? !scheduler.Runners.Any(runner => runner.Id == declared.ReplicaId && runner.LatestVersion is not null)
         : _host.Signal.Revision - declared.StoredAtRevision >= StoreRecovery.RevisionBump
             || (_host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declared.MemberId));
@@ -229,9 +230,9 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
         }
     }
 
-    private async Task DeleteAsync(IEnumerable<ReplicaDeclaration> stopped)
+    private async Task DeleteAsync(IEnumerable<ObjectReplicaDescriptor> stopped)
     {
-        foreach (ReplicaDeclaration declared in stopped.ToArray())
+        foreach (ObjectReplicaDescriptor declared in stopped.ToArray())
         {
             KeyRange key = KeyRange.Single(keys.DeclarationKey(declared.MemberId, declared.ReplicaId));
             await _host.TransactAsync(
@@ -242,7 +243,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
 
 /// <summary>The stored schema and the declarations at one revision.</summary>
 internal sealed record ReplicaRosterView(
-    long Revision, ObjectSchema? StoredSchema, long SchemaRevision, ReplicaDeclaration? Local, PeerReplicaInfo[] Others)
+    long Revision, ObjectSchema? StoredSchema, long SchemaRevision, ObjectReplicaDescriptor? Local, PeerReplicaInfo[] Others)
 {
     public bool HasOtherBuilds { get; } = Others.Any(static other => other.IsOtherBuild);
 
@@ -251,7 +252,7 @@ internal sealed record ReplicaRosterView(
 }
 
 /// <summary>Another replica's declaration, compared with this replica's.</summary>
-internal sealed record PeerReplicaInfo(ReplicaDeclaration Declaration, bool IsOtherBuild, bool HasOtherSchema)
+internal sealed record PeerReplicaInfo(ObjectReplicaDescriptor Declaration, bool IsOtherBuild, bool HasOtherSchema)
 {
     /// <summary>The path of a property in the other replica's state that this build lacks, or null if there is none.</summary>
     public string? ExtraPropertyPath { get; init; }

@@ -51,7 +51,7 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
     }
 
     // Between builds with different properties, the properties decide. A replica that is stalled at a command that throws needs a snapshot at once.
-    private IEnumerable<ReplicaDeclaration> FindCandidates() => Volatile.Read(ref _lastOwnCommandRevision) > Volatile.Read(ref _snapshotRevision)
+    private IEnumerable<ObjectReplicaDescriptor> FindCandidates() => Volatile.Read(ref _lastOwnCommandRevision) > Volatile.Read(ref _snapshotRevision)
         || roster.FindWithExtraProperty() is not null
         || roster.Current.Others.Any(static other => other.Declaration is { StalledAtRevision: > 0, IsPriorityRecorder: true })
             ? []

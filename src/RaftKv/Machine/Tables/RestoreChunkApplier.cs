@@ -7,7 +7,7 @@ namespace RaftKv.Machine;
 /// Applies the pieces of a backup that a new cluster's leader sends through the log. All members thus get the same state, whatever their own backup
 /// folders contain. A store that has ever held a key rejects the backup.
 /// </summary>
-internal static class BackupLoader
+internal static class RestoreChunkApplier
 {
     /// <summary>The version of restored records. Their original versions were indexes of another log.</summary>
     public const long RestoredRecordVersion = 1;

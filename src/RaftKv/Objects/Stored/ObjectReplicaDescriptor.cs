@@ -3,7 +3,7 @@ using RaftKv.Commands;
 namespace RaftKv.Objects;
 
 /// <summary>Describes the schema, version and status of one replica to the other replicas. The replica stores it when it opens.</summary>
-internal sealed class ReplicaDeclaration
+internal sealed class ObjectReplicaDescriptor
 {
     private ObjectSchema? _schema;
 
@@ -36,11 +36,11 @@ internal sealed class ReplicaDeclaration
     public ObjectSchema? Schema => SchemaBytes.IsEmpty ? null : _schema ??= ObjectSchema.Read(SchemaBytes);
 
     /// <exception cref="InvalidDataException">The value is not a declaration.</exception>
-    public static ReplicaDeclaration Read(KeyValue pair)
+    public static ObjectReplicaDescriptor Read(KeyValue pair)
     {
         FieldReader reader = ObjectValueEnvelope.Open(pair);
         (long member, _) = (reader.ReadInt64(), reader.ReadInt64());
-        ReplicaDeclaration declaration = new()
+        ObjectReplicaDescriptor declaration = new()
         {
             MemberId = member, ReplicaId = reader.ReadInt64(), LatestVersion = (int)reader.ReadVarint(int.MaxValue), SchemaBytes = reader.ReadBytes(),
             StalledAtRevision = reader.IsFullyRead
