@@ -1,3 +1,5 @@
+using RaftKv.Node.Threads;
+
 namespace RaftKv;
 
 /// <summary>Tracks the key prefixes that a store or client has declared as a distributed cache, so that each is declared once.</summary>
@@ -11,7 +13,7 @@ internal sealed class CachePrefixTracker(TimeProvider time)
 
     private readonly Lock _lock = new();
     private volatile ReadOnlyMemory<byte>[] _declared = [];
-    private long _refusedAt;
+    private readonly OptionalTimestamp _refusedAt = new();
 
     /// <summary>The first byte of every cache entry. No text, JSON or protobuf begins with it.</summary>
     public static ReadOnlyMemory<byte> EntryMarker { get; } = new byte[] { 1 };
@@ -29,7 +31,7 @@ internal sealed class CachePrefixTracker(TimeProvider time)
             if (key.Span.StartsWith(prefix.Span))
                 return null;
         }
-        bool isBackingOff = Volatile.Read(ref _refusedAt) is not 0 and var refusedAt && time.GetElapsedTime(refusedAt) < RetryInterval;
+        bool isBackingOff = _refusedAt.Elapsed(time) < RetryInterval;
         if (isBackingOff || declared.Length >= PrefixesMax || key.Span.IndexOf(cachePrefix.Span) is not (>= 0 and var offset))
             return null;
         return key[..(offset + cachePrefix.Length)];
@@ -48,5 +50,5 @@ internal sealed class CachePrefixTracker(TimeProvider time)
     /// Records that a server refused a declaration. Declarations resume after a minute, because the server may have been upgraded by then.
     /// </summary>
     /// <returns>Whether this is the first refusal.</returns>
-    public bool RecordRefusal() => Interlocked.Exchange(ref _refusedAt, Math.Max(1, time.GetTimestamp())) == 0;
+    public bool RecordRefusal() => _refusedAt.Set(time);
 }

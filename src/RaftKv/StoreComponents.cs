@@ -7,6 +7,7 @@ using RaftKv.Housekeeping;
 using RaftKv.Leases;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Objects;
 using RaftKv.Operations;
 using RaftKv.Raft;
@@ -27,7 +28,7 @@ internal sealed class StoreComponents
     private readonly ErasureStarter _erasureStarter;
     private LocalFileEraser? _eraser;
     private StoreMetrics? _metrics;
-    private long _closingSince;
+    private readonly OptionalTimestamp _closingSince = new();
 
     public StoreComponents(LazyRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
@@ -184,7 +185,7 @@ internal sealed class StoreComponents
     /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
     public async Task CloseAsync()
     {
-        Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _options.NodeTimeProvider.GetTimestamp()), 0);
+        _closingSince.SetOnce(_options.NodeTimeProvider);
         await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveDeadlinesAsync(_options.StopTimeout / 4)).InPlace();
         await (Backups is null ? Node.StopAsync(CloseMachineAsync) : BackUpAndStopAsync(Backups)).InPlace();
     }
@@ -286,8 +287,7 @@ internal sealed class StoreComponents
     }
 
     // Whether closing has exceeded the stop timeout. Never true before the node has stopped, because a caller may still be waiting for a result.
-    private bool HasCloseTimedOut() => Volatile.Read(ref _closingSince) is not 0 and var since
-        && _options.NodeTimeProvider.GetElapsedTime(since) >= _options.StopTimeout && Node.Status.StopReason is not null;
+    private bool HasCloseTimedOut() => _closingSince.Elapsed(_options.NodeTimeProvider) >= _options.StopTimeout && Node.Status.StopReason is not null;
 
     private async ValueTask CloseMachineAsync()
     {

@@ -25,16 +25,15 @@ internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, i
     private readonly Lock _lock = new();
     private ClientSession? _session;
 
-    // The timestamp at which a server last refused sessions, or 0.
-    private long _sessionRefusedAt;
+    // The timestamp at which a server last refused sessions.
+    private readonly OptionalTimestamp _sessionRefusedAt = new();
 
     /// <summary>Whether the servers have refused every request for a session, as etcd does.</summary>
-    public bool AreSessionsUnsupported => Volatile.Read(ref _sessionRefusedAt) != 0 && Volatile.Read(ref _session) is null;
+    public bool AreSessionsUnsupported => _sessionRefusedAt.IsSet && Volatile.Read(ref _session) is null;
 
     private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } open ? open : null;
 
-    private bool AreSessionsOff =>
-        Volatile.Read(ref _sessionRefusedAt) is not 0 and var refusedAt && time.GetElapsedTime(refusedAt) < SessionRetryInterval;
+    private bool AreSessionsOff => _sessionRefusedAt.Elapsed(time) < SessionRetryInterval;
 
     /// <summary>Sends a write and returns its result.</summary>
     /// <exception cref="RpcException">As with <see cref="RetryingCallRunner"/>.</exception>
@@ -118,7 +117,7 @@ internal sealed class ClientWriter(RetryingCallRunner calls, TimeSpan timeout, i
 
     private NoSessionException TurnSessionsOff()
     {
-        Volatile.Write(ref _sessionRefusedAt, Math.Max(1, time.GetTimestamp()));
+        _sessionRefusedAt.Set(time);
         return new NoSessionException();
     }
 

@@ -1,3 +1,5 @@
+using RaftKv.Node.Threads;
+
 namespace RaftKv.Node.Transport;
 
 /// <summary>Decides whether a peer that claims to be of an earlier release gets a proof with the unstretched secret. Thread-safe.</summary>
@@ -10,7 +12,7 @@ internal sealed class LegacyAuthenticationPolicy(TimeProvider time)
     // How long to wait for a member of an earlier release to dial this one. If it knows of this member, it dials within this time.
     private static readonly TimeSpan LegacyDialTimeout = TimeSpan.FromSeconds(10);
 
-    private long _firstRequestedAt;
+    private readonly OptionalTimestamp _firstRequestedAt = new();
     private volatile bool _hasLegacyMember;
     private volatile bool _hasUpgradedMember;
 
@@ -26,7 +28,7 @@ internal sealed class LegacyAuthenticationPolicy(TimeProvider time)
     {
         if (_hasLegacyMember || purpose is ConnectionPurpose.Operator or ConnectionPurpose.Membership)
             return true;
-        Interlocked.CompareExchange(ref _firstRequestedAt, Math.Max(1, time.GetTimestamp()), 0);
-        return !_hasUpgradedMember && time.GetElapsedTime(Volatile.Read(ref _firstRequestedAt)) >= LegacyDialTimeout;
+        _firstRequestedAt.SetOnce(time);
+        return !_hasUpgradedMember && _firstRequestedAt.Elapsed(time) >= LegacyDialTimeout;
     }
 }

@@ -35,7 +35,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     private ITimer? _tickTimer;
 
     // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
-    private long _spaceCheckedAt;
+    private readonly OptionalTimestamp _spaceCheckedAt = new();
     private bool _isLogLowOnSpace;
 
     /// <summary>Creates a host over an open directory and log, and owns them from then on. Nothing runs before <see cref="Start"/>.</summary>
@@ -319,9 +319,9 @@ internal sealed class HostRuntime : IHostMetricsSource
             _isLogLowOnSpace = !Log.HasRoom;
             Services.ReportSpaceShortage(_isLogLowOnSpace ? "the log has no space for its next segment" : null);
         }
-        if (!_isLogLowOnSpace || (_spaceCheckedAt != 0 && _time.GetElapsedTime(_spaceCheckedAt) < SpaceCheckInterval))
+        if (!_isLogLowOnSpace || _spaceCheckedAt.Elapsed(_time) < SpaceCheckInterval)
             return;
-        _spaceCheckedAt = _time.GetTimestamp();
+        _spaceCheckedAt.Set(_time);
         foreach (IHostedGroup group in Groups)
             group.ReclaimDiskSpace();
         if (!Disk.IsDiskFull)

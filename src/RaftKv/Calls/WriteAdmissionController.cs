@@ -2,6 +2,7 @@ using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Calls;
 
@@ -16,8 +17,8 @@ internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMach
     // Compacted pages are free on the disk only after two checkpoints. While space is short, one runs every half second.
     private static readonly TimeSpan DiskReclaimDelay = TimeSpan.FromSeconds(2);
 
-    // When a write last found history that was about to be dropped, or 0.
-    private long _pendingCompactionSeenAt;
+    // When a write last found history that was about to be dropped.
+    private readonly OptionalTimestamp _pendingCompactionSeenAt = new();
 
     /// <summary>Whether the quota or an alarm rejects puts.</summary>
     public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || space.IsFull);
@@ -95,12 +96,10 @@ internal sealed class WriteAdmissionController(IRaftNode node, KeyValueStateMach
         }
         if (Math.Max(1, machine.Store.CompactedRevision) < revision || machine.Store.CompactionPending)
         {
-            Volatile.Write(ref _pendingCompactionSeenAt, Math.Max(1, node.Time.GetTimestamp()));
+            _pendingCompactionSeenAt.Set(node.Time);
             return true;
         }
         // If the store has room, the leader is about to clear the alarm.
-        return lacksDisk
-            ? Volatile.Read(ref _pendingCompactionSeenAt) is not 0 and var at && node.Time.GetElapsedTime(at) < DiskReclaimDelay
-            : space.IsWellBelowQuota;
+        return lacksDisk ? _pendingCompactionSeenAt.Elapsed(node.Time) < DiskReclaimDelay : space.IsWellBelowQuota;
     }
 }

@@ -50,7 +50,7 @@ internal sealed class ApplyQueue : IApplySink
     private bool _isIdleWorkQueued;
     private volatile bool _isHalted;
     private int _checkpointQueued;
-    private long _checkpointPostponedAt;
+    private readonly OptionalTimestamp _checkpointPostponedAt = new();
 
     // Whether the current round has queued exactly one quick command. Owned by the loop.
     private bool _canApplyInline;
@@ -289,14 +289,13 @@ internal sealed class ApplyQueue : IApplySink
         catch (StorageFullException e)
         {
             // The previous checkpoint is intact. The log still has all later entries, and is retained for longer.
-            Volatile.Write(ref _checkpointPostponedAt, Math.Max(1, _host.Time.GetTimestamp()));
+            _checkpointPostponedAt.Set(_host.Time);
             NodeLog.CheckpointPutOff(_host.Logger, e.Message);
         }
         Volatile.Write(ref _checkpointQueued, 0);
     }
 
-    private bool IsCheckpointPostponed =>
-        Volatile.Read(ref _checkpointPostponedAt) is not 0 and var at && _host.Time.GetElapsedTime(at) < CheckpointRetryDelay;
+    private bool IsCheckpointPostponed => _checkpointPostponedAt.Elapsed(_host.Time) < CheckpointRetryDelay;
 
     private sealed record MachinePositions(LogPosition InitialPosition, LogPosition DurablePosition);
 

@@ -1,0 +1,22 @@
+namespace RaftKv.Node.Threads;
+
+/// <summary>When an event happened, if it has happened at all. Unlike a nullable timestamp, it can be shared between threads.</summary>
+/// <remarks>Pass the same clock to every call.</remarks>
+internal sealed class OptionalTimestamp
+{
+    // Zero is a valid timestamp, because simulated and fake clocks start there.
+    private const long Unset = long.MinValue;
+
+    private long _timestamp = Unset;
+
+    public bool IsSet => Volatile.Read(ref _timestamp) != Unset;
+
+    /// <summary>Records the current time, and returns whether it is the first that was recorded.</summary>
+    public bool Set(TimeProvider time) => Interlocked.Exchange(ref _timestamp, time.GetTimestamp()) == Unset;
+
+    /// <summary>Records the current time, unless a time is already recorded.</summary>
+    public void SetOnce(TimeProvider time) => Interlocked.CompareExchange(ref _timestamp, time.GetTimestamp(), Unset);
+
+    /// <summary>Returns the time since the event, or null if none is recorded. Null is neither less nor greater than any duration.</summary>
+    public TimeSpan? Elapsed(TimeProvider time) => Volatile.Read(ref _timestamp) is not Unset and var at ? time.GetElapsedTime(at) : null;
+}
