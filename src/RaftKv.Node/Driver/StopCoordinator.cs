@@ -27,7 +27,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverComponents pa
     /// more.
     /// </summary>
     public bool IsHandedOver => _drainingSince is { } since && (_state.Tick >= _graceEndsAt || parts.Repair is not null
-        || (!parts.Autopilot.IsNeededForQuorum
+        || (!AwaitsReplacement
             && (parts.Autopilot.IsHandOverDone || _requests.CatchUp.IsIsolated || _state.Tick - since >= context.Options.StopTicks)));
 
     /// <inheritdoc cref="DrainStartedInput"/>
@@ -113,7 +113,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverComponents pa
             return;
         }
         bool isReleased = parts.Autopilot.MayExit || _requests.CatchUp.IsIsolated || !parts.Membership.Configuration.IsMember(context.Options.Self);
-        bool isNeededForQuorum = parts.Autopilot.IsNeededForQuorum && !parts.Shutdown.AreAllStopping;
+        bool isNeededForQuorum = AwaitsReplacement;
         bool canStop = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !isNeededForQuorum
             && (parts.Shutdown.IsComplete || (isReleased && _requests.HandOver.TryFinishForStop(context.Core)));
         if (canStop || (_state.Tick >= _deadlineTick && (!isNeededForQuorum || _state.Tick >= _graceEndsAt)))
@@ -134,6 +134,9 @@ internal sealed class StopCoordinator(DriverContext context, DriverComponents pa
             });
         }
     }
+
+    // Whether the quorum depends on this voter until a learner replaces it. No learner can do that if all members are shutting down.
+    private bool AwaitsReplacement => parts.Autopilot.IsNeededForQuorum && !parts.Shutdown.AreAllStopping;
 
     // The leader hint for rejected requests: the current leader, or the transfer target if this member leads.
     private NodeId? LeaderHint

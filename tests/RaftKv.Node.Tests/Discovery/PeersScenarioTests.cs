@@ -1,4 +1,6 @@
+using RaftKv.Node.Driver;
 using RaftKv.Node.Start;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.Discovery;
@@ -80,6 +82,40 @@ public sealed class PeersScenarioTests
         original.RunUntil(() => twin.HasReportedDuplicate, "the original has probed the copy");
         copy.UntilWritten(twin, "the copy writes");
         original.UntilWritten(original.Running[0], "the original writes");
+    }
+
+    [Long]
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(3, true)]
+    [InlineData(1, false)]
+    public void Voters_promoted_during_a_full_shutdown_wait_for_a_missing_learner_only_if_it_announced_no_shutdown(int promotions, bool announces)
+    {
+        using PeersWorld world = Bootstrapped(seed: 1);
+        SimulatedReplica[] replaced = [.. world.Running.OrderByDescending(replica => replica.Node == world.Cluster.Leader).Take(promotions)];
+        SimulatedReplica[] learners = [.. Enumerable.Range(0, promotions + 1).Select(_ => world.Start(null, world.FreeAddress()))];
+        world.UntilAllAreReady();
+        world.Run(5000);
+
+        // Only the voters receive a learner's announcement, and only the leader receives its report.
+        if (announces)
+            Drain(learners[^1]);
+        world.Run(100);
+        world.Crash(learners[^1]);
+        Array.ForEach(replaced, Drain);
+        world.RunUntil(
+            () => world.Cluster.Leader?.Driver!.Status is { Configuration: { IsJoint: false } members } status && members.IsVoter(status.Self)
+                && learners[..^1].All(learner => members.IsVoter(learner.Node.Id)),
+            "the other learners are promoted");
+        Array.ForEach([.. world.Running], Drain);
+        world.Run(8000);
+        bool areHandedOver = world.Running.All(static replica => replica.Node.Driver!.IsHandedOver);
+        Array.ForEach([.. world.Running], static replica => replica.BeginStop());
+        world.Run(8000);
+
+        Assert.Equal((announces, announces), (areHandedOver, world.Running.All(static replica => !replica.Node.IsWorking)));
+
+        static void Drain(SimulatedReplica replica) => replica.Node.PostInput(new DrainStartedInput(300));
     }
 
     private static PeersWorld Bootstrapped(ulong seed)

@@ -1,5 +1,6 @@
 using RaftKv.Node.Driver;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
 using RaftKv.Testing.World;
 using static RaftKv.Node.Tests.Support.SimulatedList;
 
@@ -135,9 +136,20 @@ public sealed class JointShutdownTests
         byte[] bytes = notice.Encode();
 
         Assert.Equal("03020900000000000000", Convert.ToHexString(bytes));
-        Assert.Equal(notice, ShutdownAnnouncement.Decode([.. bytes, 1]));
+        Assert.Equal(bytes, ShutdownAnnouncement.Decode([.. bytes, 1])?.Encode());
         Assert.Null(ShutdownAnnouncement.Decode([3, 5, .. bytes[2..]]));
         Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(ShutdownAnnouncement.Decode(bytes.AsSpan(0, length))));
+    }
+
+    [Fact]
+    public void A_notice_lists_stopping_peers_after_the_fields_that_earlier_releases_read()
+    {
+        NodeId[] peers = [new(4), new(258)];
+        byte[] bytes = new ShutdownAnnouncement(9, ShutdownPhase.Drained, peers).Encode();
+
+        Assert.Equal("03020900000000000000" + "0200" + "0400000000000000" + "0201000000000000", Convert.ToHexString(bytes));
+        Assert.Equal(peers, ShutdownAnnouncement.Decode([.. bytes, 1])!.Value.StoppingPeers.ToArray());
+        Assert.Null(ShutdownAnnouncement.Decode(bytes.AsSpan(..^1)));
     }
 
     private static void WriteAt(SimulatedCluster cluster, SimulatedNode node)

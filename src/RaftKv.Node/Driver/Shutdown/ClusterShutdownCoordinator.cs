@@ -40,7 +40,7 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     public bool IsComplete => HasLastLeaderFinished && _phases.Peers.Where(Members.IsVoter).All(_phases.IsShuttingDown);
 
     /// <summary>Whether all other members are shutting down too, so that no learner can replace this member as a voter.</summary>
-    public bool AreAllStopping => _phases.Peers.All(_phases.IsShuttingDown);
+    public bool AreAllStopping => _phases.Peers.All(peer => _phases.IsShuttingDown(peer) || _phases.IsReportedAsStopping(peer));
 
     /// <summary>Whether the member must not exit yet, even if its own application has drained.</summary>
     public bool MustKeepRunning

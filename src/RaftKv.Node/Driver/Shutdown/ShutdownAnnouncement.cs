@@ -1,27 +1,54 @@
 using System.Buffers.Binary;
+using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>The message that members exchange while one of them shuts down.</summary>
-/// <param name="Session">The sender's session.</param>
-/// <param name="Phase">The sender's shutdown phase.</param>
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
-internal readonly record struct ShutdownAnnouncement(long Session, ShutdownPhase Phase)
+internal readonly struct ShutdownAnnouncement(long session, ShutdownPhase phase, ReadOnlyMemory<NodeId> stoppingPeers = default)
 {
     private const byte Kind = 3;
-    private const int EncodedBytes = 10;
+    private const int HeaderBytes = 10;
+    private const int PeersOffset = HeaderBytes + sizeof(ushort);
+
+    // Keeps the message well within the size of a datagram.
+    private const int PeersMax = 1024;
+
+    /// <summary>The sender's session.</summary>
+    public long Session => session;
+
+    /// <summary>The sender's shutdown phase.</summary>
+    public ShutdownPhase Phase => phase;
+
+    /// <summary>The members that have announced their own shutdown to the sender. Earlier releases send none.</summary>
+    public ReadOnlySpan<NodeId> StoppingPeers => stoppingPeers.Span;
 
     public byte[] Encode()
     {
-        byte[] bytes = new byte[EncodedBytes];
+        int count = Math.Min(StoppingPeers.Length, PeersMax);
+        byte[] bytes = new byte[count == 0 ? HeaderBytes : OffsetOfPeer(count)];
         (bytes[0], bytes[1]) = (Kind, (byte)Phase);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Session);
+        if (count > 0)
+            BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(HeaderBytes), (ushort)count);
+        for (int i = 0; i < count; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(OffsetOfPeer(i)), StoppingPeers[i].Value);
         return bytes;
     }
 
     /// <summary>Returns null if the bytes are not a notice.</summary>
-    public static ShutdownAnnouncement? Decode(ReadOnlySpan<byte> bytes) => bytes is [Kind, <= (byte)ShutdownPhase.Finished, ..]
-        && bytes.Length >= EncodedBytes
-        ? new ShutdownAnnouncement(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), (ShutdownPhase)bytes[1])
-        : null;
+    public static ShutdownAnnouncement? Decode(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes is not [Kind, <= (byte)ShutdownPhase.Finished, ..] || bytes.Length < HeaderBytes)
+            return null;
+        int count = bytes.Length < PeersOffset ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes[HeaderBytes..]);
+        if (count > 0 && bytes.Length < OffsetOfPeer(count))
+            return null;
+        NodeId[] peers = new NodeId[count];
+        for (int i = 0; i < count; i++)
+            peers[i] = new NodeId(BinaryPrimitives.ReadInt64LittleEndian(bytes[OffsetOfPeer(i)..]));
+        return new ShutdownAnnouncement(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), (ShutdownPhase)bytes[1], peers);
+    }
+
+    private static int OffsetOfPeer(int index) => PeersOffset + (index * sizeof(long));
 }

@@ -30,6 +30,11 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
 
     public bool IsShuttingDown(NodeId member) => PhaseOf(member) > ShutdownPhase.Running;
 
+    /// <summary>Whether a member has sent no notice to this member, but has announced its shutdown to another.</summary>
+    /// <remarks>Learners notify only the voters, so a newly promoted voter has missed the notices of the learners that exited earlier.</remarks>
+    public bool IsReportedAsStopping(NodeId member) =>
+        !_received.ContainsKey(member) && _received.Values.Any(last => last.Notice.StoppingPeers.Contains(member));
+
     public void Announce(ShutdownPhase phase)
     {
         if (phase == LocalPhase)
@@ -49,8 +54,9 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
 
         // Learners are connected only to voters.
         Configuration members = membership.Configuration;
+        byte[] notice = EncodeNotice(LocalPhase);
         foreach (NodeId member in Peers.Where(member => members.IsVoter(member) || members.IsVoter(_options.Self)))
-            Send(member, LocalPhase);
+            Send(member, notice);
     }
 
     /// <param name="from">The sender.</param>
@@ -66,7 +72,7 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
             return;
         _received[from] = (announcement, context.State.Tick);
         if (LocalPhase == ShutdownPhase.Running && announcement.Phase is ShutdownPhase.Draining or ShutdownPhase.Drained)
-            Send(from, response);
+            Send(from, EncodeNotice(response));
     }
 
     // Forgets old notices, because a member that exited well before this member's shutdown may have restarted since.
@@ -81,6 +87,8 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
 
     private bool IsRecent(long tick) => context.State.Tick - tick < 2 * _options.ElectionTicks;
 
-    private void Send(NodeId to, ShutdownPhase phase) =>
-        context.Transport.SendDatagram(to, ReportHeardInput.ChannelOf(_options.Group), new ShutdownAnnouncement(_options.Session, phase).Encode());
+    private byte[] EncodeNotice(ShutdownPhase phase) =>
+        new ShutdownAnnouncement(_options.Session, phase, Peers.Where(IsShuttingDown).ToArray()).Encode();
+
+    private void Send(NodeId to, byte[] notice) => context.Transport.SendDatagram(to, ReportHeardInput.ChannelOf(_options.Group), notice);
 }
