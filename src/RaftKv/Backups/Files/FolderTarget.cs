@@ -15,9 +15,13 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
 
     private readonly string _folder = Path.GetFullPath(folder);
 
+    // Whether the last listing found the folder. If so, a write must not create it again, because that would hide its disappearance.
+    private volatile bool _wasFound;
+
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
-        OwnerOnlyFiles.CreateDirectory(_folder);
+        if (!_wasFound)
+            OwnerOnlyFiles.CreateDirectory(_folder);
         string path = Path.Combine(_folder, name);
         try
         {
@@ -46,17 +50,20 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
         }
     }
 
-    // Only a missing folder counts as empty. An empty list ends the backup chain, so any other error must fail the call.
+    // Only a missing folder counts as empty. An empty list can end the backup chain, so any other error must fail the call.
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
         if (File.Exists(_folder))
             throw new IOException($"{_folder} is a file, but backups need a folder.");
         try
         {
-            return Task.FromResult<IReadOnlyList<string>>([.. Directory.EnumerateFiles(_folder).Select(static path => Path.GetFileName(path))]);
+            IReadOnlyList<string> names = [.. Directory.EnumerateFiles(_folder).Select(static path => Path.GetFileName(path))];
+            _wasFound = true;
+            return Task.FromResult(names);
         }
         catch (DirectoryNotFoundException)
         {
+            _wasFound = false;
             return Task.FromResult<IReadOnlyList<string>>([]);
         }
     }

@@ -35,6 +35,7 @@ internal sealed class BackupScheduler : IDisposable
     private readonly BlockingJobRunner _threads;
     private readonly Func<BackupWriter> _createWriter;
     private readonly BackupKeyMonitor _keyMonitor;
+    private readonly MissingFolderPolicy _missingFolder;
     private readonly ITimer _timer;
     private readonly Lock _lock = new();
     private BackupWriter? _writer;
@@ -55,7 +56,8 @@ internal sealed class BackupScheduler : IDisposable
         settings.WarnIfInsideDataDirectory();
         _threads = new BlockingJobRunner(node.Time);
         _keyMonitor = new BackupKeyMonitor(node, settings, _threads, ReadState);
-        _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _threads);
+        _missingFolder = new MissingFolderPolicy(settings, node.Time);
+        _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _threads, _missingFolder);
         TimeSpan period = settings.Interval / 2 < TickIntervalMax ? settings.Interval / 2 : TickIntervalMax;
         _timer = node.Time.CreateTimer(static self => ((BackupScheduler)self!).OnTimer(), this, period, period);
     }
@@ -262,7 +264,7 @@ internal sealed class BackupScheduler : IDisposable
     }
 
     private bool IsDue(BackupWriter writer) =>
-        _roundJob is not { } last || last.Elapsed >= _settings.Interval
+        _roundJob is not { } last || last.Elapsed >= _settings.Interval || _missingFolder.IsRetryDue(_state, last.Elapsed)
             || (writer.FullBackupJob is { Completion.IsCompleted: true } && _state.Failure is null);
 
     // A deletion that hangs is reported by the pruner, and does not fail the backup.

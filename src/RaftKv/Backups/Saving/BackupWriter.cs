@@ -38,6 +38,7 @@ internal sealed class BackupWriter
     private readonly BlockingJobRunner _threads;
     private readonly BackupStateRepository _stateRepository;
     private readonly BackupFileChecker _fileChecker;
+    private readonly MissingFolderPolicy _missingFolder;
     private volatile FullBackup? _fullBackup;
 
     // A full backup that is verified but not yet recorded in the backup state.
@@ -51,9 +52,10 @@ internal sealed class BackupWriter
     private string? _unrecordedFailure;
 
     public BackupWriter(
-        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner threads)
+        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner threads,
+        MissingFolderPolicy missingFolder)
     {
-        (_node, _machine, _reader, _settings, _threads) = (node, machine, reader, settings, threads);
+        (_node, _machine, _reader, _settings, _threads, _missingFolder) = (node, machine, reader, settings, threads, missingFolder);
         _stateRepository = new BackupStateRepository(node, reader, records, settings, threads);
         _fileChecker = new BackupFileChecker(settings, NewJob, node.Time);
         Pruner = new BackupPruner(settings, NewJob, node.Time, Self);
@@ -102,7 +104,7 @@ internal sealed class BackupWriter
             bool isBusy = _hasSaved || state.LastChangeFile?.Revision != _reader.WithStore(static store => store.Revision);
             BackupTargetAudit? audit = null;
             if (await IsAuditDueAsync(job, state, isBusy, isFinalRound).InPlace())
-                (state, audit) = await AuditAsync(job, state).InPlace();
+                (state, audit) = await AuditAsync(job, state, isFinalRound).InPlace();
             state = await SaveAsync(job, state, audit, startedAt, isFinalRound).InPlace();
             SavedRevision = state.LastGoodRevision;
             if (isFinalRound && (state.LastChangeFile, state.LastFullBackup) == (before.LastChangeFile, before.LastFullBackup))
@@ -220,9 +222,10 @@ internal sealed class BackupWriter
         return (isBusy || _settings.Target is FolderTarget) && !(await job.CanOpenAsync(last).InPlace() && await job.CanOpenAsync(full).InPlace());
     }
 
-    private async Task<(BackupState State, BackupTargetAudit Audit)> AuditAsync(BackupJob job, BackupState state)
+    private async Task<(BackupState State, BackupTargetAudit Audit)> AuditAsync(BackupJob job, BackupState state, bool isFinalRound)
     {
         IReadOnlyList<string> names = await job.List();
+        _missingFolder.ThrowIfOutage(names, state, isErasurePending: _machine.Erasure.PendingRevision > 0, isFinalRound);
         (_roundsSinceAudit, _roundsPerBusyAudit) = (0, Math.Min(RoundsPerAuditMax, names.Count / ListedFilesPerRound));
         BackupTargetAudit audit = new(job, _reader, names, state);
         if (await audit.HasDivergedAsync().InPlace())
