@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
@@ -59,13 +60,19 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
             _ = run.FailRunOnErrorAsync(RunClientAsync(node));
     }
 
-    /// <summary>Records which member a fault affects, and whether the fault slows a snapshot transfer.</summary>
+    /// <summary>Records which members a fault affects, and whether the fault slows a snapshot transfer.</summary>
     public void RecordStep(string fault)
     {
         _hasSlowSnapshotTransfer |= fault.StartsWith("narrow ", StringComparison.Ordinal);
-        if (fault.Split(' ') is [not ("flush" or "bandwidth"), var member, ..])
-            _faultyMembers.Add(new NodeId(long.Parse(member, System.Globalization.CultureInfo.InvariantCulture)));
+        string[] words = fault.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        if (words is ["part", var memberMask])
+            _faultyMembers.UnionWith(MembersCutOffFromQuorum(long.Parse(memberMask, CultureInfo.InvariantCulture)));
+        else if (words is [not ("flush" or "bandwidth" or "weather" or "installpower"), var member, ..])
+            MarkFaulty(new NodeId(long.Parse(member, CultureInfo.InvariantCulture)));
     }
+
+    /// <summary>Records that a fault affects a member.</summary>
+    public void MarkFaulty(NodeId member) => _faultyMembers.Add(member);
 
     /// <summary>Records whether a client's action holds a view of a member's store open.</summary>
     public void RecordStep(SimulatedNode node, string action)
@@ -100,6 +107,10 @@ internal sealed class ProgressChecker(ScenarioRunner run, Scenario scenario, Wor
         if (_cluster.NowMicros % (10 * ScenarioRunner.PollMicros) == 0)
             CheckFileSizes();
     }
+
+    private IEnumerable<NodeId> MembersCutOffFromQuorum(long memberMask) =>
+        _cluster.Nodes.Select(static node => node.Id).GroupBy(member => (memberMask >> (int)(member.Value - 1)) & 1)
+            .Where(side => 2 * side.Count(member => member.Value <= VoterCount) <= VoterCount).SelectMany(static side => side);
 
     private async Task RunClientAsync(SimulatedNode node)
     {

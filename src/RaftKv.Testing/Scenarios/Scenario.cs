@@ -57,7 +57,7 @@ public sealed class Scenario
     internal bool RequiresProgress { get; set; }
 
     /// <summary>The longest time that a <c>flush</c> step makes a flush take.</summary>
-    internal long FlushMicrosMax => _flushMicrosMax ??= Steps.Select(step => step.Words.Split(' '))
+    internal long FlushMicrosMax => _flushMicrosMax ??= Steps.Select(step => step.Words.Split(' ', StringSplitOptions.RemoveEmptyEntries))
         .Select(words => words is ["flush", _, var micros] ? long.Parse(micros, CultureInfo.InvariantCulture) : 0).DefaultIfEmpty().Max();
 
     /// <summary>The steps, ascending by time.</summary>

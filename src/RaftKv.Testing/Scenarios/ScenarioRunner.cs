@@ -58,7 +58,10 @@ internal sealed class ScenarioRunner : IDisposable
         };
         _faultTracker = new FaultTracker(Cluster);
         Cluster.Network.MaySendSnapshot = _faultTracker.MaySendSnapshot;
-        _faultInjector = new FaultInjector(Cluster, _faultTracker, workload.FormatsOfBuild, workload.DrainAsync);
+        _faultInjector = new FaultInjector(Cluster, _faultTracker, workload.FormatsOfBuild, workload.DrainAsync)
+        {
+            OnInstallPowerCut = member => _progressChecker?.MarkFaulty(member),
+        };
         new MemberFailureChecker(Cluster, _faultTracker, _faultInjector).Subscribe();
     }
 
@@ -174,17 +177,22 @@ internal sealed class ScenarioRunner : IDisposable
         if (!step.IsAction)
         {
             Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
-            _faultInjector.Run(step.Words);
-            _progressChecker?.RecordStep(step.Words);
-            _workload.Poll(step.Words);
+            // Resolve the leader only once, because the fault may depose it.
+            string fault = ResolveLeader(step.Words);
+            _faultInjector.Run(fault);
+            _progressChecker?.RecordStep(fault);
+            _workload.Poll(fault);
             return;
         }
-        string[] words = step.Words.Split(' ', 4);
-        SimulatedNode node = Cluster.Node(new NodeId(long.Parse(words[2], CultureInfo.InvariantCulture)));
+        string[] words = step.Words.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries);
+        SimulatedNode node = Cluster.Node(new NodeId(long.Parse(ResolveLeader(words[2]), CultureInfo.InvariantCulture)));
         _progressChecker?.RecordStep(node, words[3]);
         if (node.IsWorking && _busyClients.Add(words[1]))
             _ = FailRunOnErrorAsync(ActAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
     }
+
+    private string ResolveLeader(string words) =>
+        words.Replace("leader", (Cluster.Leader ?? Cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
 
     private async Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random)
     {

@@ -42,6 +42,19 @@ public sealed class ScenarioTests
     public void A_malformed_scenario_is_rejected(string text, string message) =>
         Assert.Contains(message, Assert.Throws<FormatException>(() => Scenario.Parse(text)).Message, StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("crash leader")]
+    [InlineData("crash  2")]
+    [InlineData("part 4")]
+    [InlineData("part 6")]
+    [InlineData("do c1 leader put k v")]
+    public void A_progress_scenario_finds_the_member_that_a_step_affects(string step)
+    {
+        Scenario scenario = Scenario.Parse($"raftkv-scenario 1\nseed 1\nmembers 3\nrun 4000000\nprogress 1\nat 3000000 {step}\n");
+
+        Assert.Null(Store.Run(scenario).Failure);
+    }
+
     [Fact]
     public void An_unknown_fault_fails_the_run_and_is_named_in_the_error()
     {

@@ -95,12 +95,14 @@ internal sealed class FaultInjector
     /// <summary>Whether a newer log format was ever requested.</summary>
     public bool WasFormatActivationRequested { get; private set; }
 
-    /// <summary>Runs a step.</summary>
+    /// <summary>Receives the member that an <c>installpower</c> step hits, which is unknown when the step runs.</summary>
+    public Action<NodeId>? OnInstallPowerCut { get; init; }
+
+    /// <summary>Runs a step in which the word <c>leader</c> has been replaced by a number.</summary>
     /// <exception cref="FormatException">The text is not a valid fault step.</exception>
     public void Run(string step)
     {
-        string leader = (_cluster.Leader ?? _cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture);
-        string[] parts = step.Replace("leader", leader, StringComparison.Ordinal).Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        string[] parts = step.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         long[] numbers = [.. parts.Skip(1).Select(number => long.Parse(number, CultureInfo.InvariantCulture))];
         switch (parts[0], numbers)
         {
@@ -306,6 +308,7 @@ internal sealed class FaultInjector
         foreach (SimulatedNode node in _cluster.Nodes)
             node.BeforeSnapshotInstall = null;
         GetDiskPlan(installing).CrashAtOperation = installing.Disk.Operations + operation;
+        OnInstallPowerCut?.Invoke(installing.Id);
     }
 
     private void Partition(long memberMask)
