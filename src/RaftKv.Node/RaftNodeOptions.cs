@@ -321,7 +321,8 @@ public sealed class RaftNodeOptions
     /// </summary>
     /// <value>
     /// Bytes of entries; default 256 MiB; 0 or more. Too small: a short outage needs a whole snapshot. Too large: more disk space, and long catch-ups
-    /// from the log. Entries that the local state machine still needs are always kept.
+    /// from the log. Entries that the local state machine still needs are always kept. A leader that has sent a snapshot may keep more for followers
+    /// that respond: as much as that snapshot, or 256 KiB if that is more.
     /// </value>
     [Setting(Min = 0)]
     public long LogBytesKeptMax { get; init; } = 256L * 1024 * 1024;

@@ -12,6 +12,7 @@ public sealed class LogRetentionPolicyTests
     private bool _isShort;
     private bool _isLow;
     private LogIndex _erased;
+    private PeerStatus[] _followers = [];
 
     [Theory]
     [InlineData(100, false)]
@@ -107,7 +108,38 @@ public sealed class LogRetentionPolicyTests
         Assert.True(snapshot.IsCancelled);
     }
 
-    private LogRetentionPolicy Applied(int entryBytes, bool givesState, OpenSnapshot? sent = null, long keptBytesMax = 256 << 20)
+    [Theory]
+    [InlineData(6, 0, 6)]
+    [InlineData(6, 11, 9)]
+    [InlineData(2, 0, 4)]
+    public void A_follower_retains_more_log_only_while_it_responds_and_up_to_the_size_of_a_snapshot(long match, long silentTicks, long released) =>
+        Assert.Equal(new LogIndex(released), AppliedAfterTransfer(match, silentTicks).TryBeginRelease(Last, nowTick: 1000));
+
+    [Fact]
+    public void A_responsive_follower_does_not_delay_an_erasure()
+    {
+        _erased = Last;
+
+        Assert.Equal(Last, AppliedAfterTransfer(match: 6).TryBeginRelease(Last, nowTick: 1000));
+    }
+
+    [Fact]
+    public void A_responsive_follower_retains_no_extra_log_while_disk_space_is_low()
+    {
+        _isLow = true;
+
+        Assert.Equal(new LogIndex(9), AppliedAfterTransfer(match: 6).TryBeginRelease(Last, nowTick: 1000));
+    }
+
+    // The limit is one entry, and the snapshot was as large as six entries.
+    private LogRetentionPolicy AppliedAfterTransfer(long match, long silentTicks = 0)
+    {
+        _followers = [new() { Peer = new NodeId(3), State = PeerState.Replicate, Match = new LogIndex(match), SilentTicks = silentTicks }];
+        return Applied(1 << 20, givesState: true, new OpenSnapshot(sentBytes: 6 << 20), keptBytesMax: 1 << 20, isTransferFinished: true);
+    }
+
+    private LogRetentionPolicy Applied(
+        int entryBytes, bool givesState, OpenSnapshot? sent = null, long keptBytesMax = 256 << 20, bool isTransferFinished = false)
     {
         NodeId self = new(1);
         RaftRestore three = new() { Configuration = Configuration.Of(1, 2, 3) };
@@ -123,9 +155,11 @@ public sealed class LogRetentionPolicyTests
             IsLowOnSpace = () => _isLow,
             ErasedThrough = () => _erased,
         };
-        LogRetentionPolicy retention = new(options, core.Status);
+        LogRetentionPolicy retention = new(options, core.Status, () => _followers);
         if (sent is not null)
             retention.OutgoingSnapshots.OnOpened(sent, nowTick: 0);
+        if (isTransferFinished)
+            retention.OutgoingSnapshots.OnClosed(LogIndex.Zero, nowTick: 0);
         retention.OnApplying([.. Enumerable.Range(1, (int)Last.Value)
             .Select(index => new Entry(new LogPosition(new Term(1), new LogIndex(index)), EntryKind.Command, new byte[entryBytes]))]);
         retention.OnCheckpointed(Last);

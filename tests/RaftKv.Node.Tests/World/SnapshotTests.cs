@@ -33,6 +33,31 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    public void A_follower_with_a_slow_disk_needs_no_second_snapshot_and_its_writes_get_results()
+    {
+        SimulatedCluster cluster = ClusterOf(seed: 1, out SimulatedNode leader);
+        SimulatedNode slow = cluster.Nodes.First(node => node != leader);
+        slow.Crash();
+        Write(cluster, leader, 200);
+        slow.Start();
+        cluster.RunUntil(() => Commands(slow).Length == 200);
+        slow.Conditions.FlushDelayMicros = 1_000_000;
+        // After a lost append, the leader resends from the last acknowledged entry, which is older than LogBytesKeptMax.
+        cluster.Network.Faults = new NetworkFaults { LossChance = 0.05 };
+
+        List<SimulatedProposal> writes = [];
+        for (int i = 0; i < 150; i++)
+        {
+            writes.Add(slow.Propose(new byte[100]));
+            cluster.Run(50_000);
+        }
+        cluster.RunUntil(() => writes.TrueForAll(static write => write.IsOver));
+
+        Assert.Equal(1, ((TravellingList)slow.Machine!).Installed);
+        Assert.All(writes, static write => Assert.Null(write.Failure));
+    }
+
+    [Fact]
     public void A_member_that_joins_late_gets_a_snapshot_with_the_configuration()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)

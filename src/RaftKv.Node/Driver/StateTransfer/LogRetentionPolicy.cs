@@ -15,6 +15,11 @@ internal sealed class LogRetentionPolicy
     private readonly SortedList<NodeId, LogIndex> _peersApplied = [];
     private readonly LogTailTracker _tail;
     private readonly LogTailTracker _lowSpaceTail;
+
+    // Like _tail, but at least as large as the cost of a snapshot.
+    private readonly LogTailTracker _responsiveTail;
+    private readonly Func<IReadOnlyList<PeerStatus>> _getFollowers;
+    private readonly int _silentTicksMax;
     private readonly long _lowSpaceRetainedBytes;
     private readonly Func<bool>? _isLowOnSpace;
     private readonly Func<LogIndex>? _erasedThrough;
@@ -35,7 +40,7 @@ internal sealed class LogRetentionPolicy
     private long _bytesSinceBoundary;
     private long _lastTickWithSpace;
 
-    public LogRetentionPolicy(NodeDriverOptions options, RaftStatus initialStatus)
+    public LogRetentionPolicy(NodeDriverOptions options, RaftStatus initialStatus, Func<IReadOnlyList<PeerStatus>> getFollowers)
     {
         _self = options.Self;
         _releaseEntriesMin = options.ReleaseEntriesMin;
@@ -45,6 +50,8 @@ internal sealed class LogRetentionPolicy
         _checkpointIndex = options.MachineDurable.Index;
         _releasedThrough = initialStatus.Base.Index;
         _tail = new LogTailTracker(initialStatus.Applied, options.LogBytesKeptMax);
+        _responsiveTail = new LogTailTracker(initialStatus.Applied, options.LogBytesKeptMax);
+        (_getFollowers, _silentTicksMax) = (getFollowers, options.ElectionTicks);
         (_isLowOnSpace, _lowSpaceRetainedBytes) = (options.IsLowOnSpace, options.LogBytesKeptWhenLow);
         _erasedThrough = options.ErasedThrough;
         _lowSpaceTail = new LogTailTracker(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
@@ -72,6 +79,8 @@ internal sealed class LogRetentionPolicy
     {
         _tail.Add(entries);
         _lowSpaceTail.Add(entries);
+        _responsiveTail.GrowTo(OutgoingSnapshots.SnapshotCostBytes);
+        _responsiveTail.Add(entries);
         foreach (Entry entry in entries)
         {
             OutgoingSnapshots.OnApplying(entry.SizeBytes);
@@ -118,6 +127,7 @@ internal sealed class LogRetentionPolicy
         _isReleasing = false;
         _tail.Reset(through);
         _lowSpaceTail.Reset(through);
+        _responsiveTail.Reset(through);
         _releaseBoundaries.Clear();
     }
 
@@ -141,7 +151,10 @@ internal sealed class LogRetentionPolicy
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
         bool keepsNothing = nowTick - _lastTickWithSpace > _spaceShortageTicksMax;
         bool isLowOnSpace = isShortOfSpace || _isLowOnSpace?.Invoke() == true;
-        LogIndex keptFrom = !_supportsSnapshots ? LogIndex.Zero : keepsNothing ? through : isLowOnSpace ? _lowSpaceTail.FirstIndex : _tail.FirstIndex;
+        LogIndex keptFrom = !_supportsSnapshots ? LogIndex.Zero
+            : keepsNothing ? through
+            : isLowOnSpace ? _lowSpaceTail.FirstIndex
+            : ExtendForResponsiveFollowers(_tail.FirstIndex);
         LogIndex erased = _erasedThrough?.Invoke() ?? LogIndex.Zero;
         keptFrom = LogIndex.Max(keptFrom, erased);
         OutgoingSnapshots.CancelOlderThanErasure(erased);
@@ -154,6 +167,22 @@ internal sealed class LogRetentionPolicy
             return null;
         _isReleasing = true;
         return through;
+    }
+
+    // A follower with a slow disk always lags by the writes of its last flushes. A snapshot does not reduce that lag, and it loses the results of the
+    // follower's pending writes. So the leader keeps the entries that a responsive follower has not acknowledged, up to the cost of a snapshot.
+    private LogIndex ExtendForResponsiveFollowers(LogIndex keptFrom)
+    {
+        LogIndex oldest = _responsiveTail.FirstIndex;
+        // Reading the followers' status allocates, so skip it when it cannot matter.
+        if (oldest >= keptFrom || LowestPeerAppliedIndex() >= keptFrom)
+            return keptFrom;
+        foreach (PeerStatus follower in _getFollowers())
+        {
+            if (follower.SilentTicks <= _silentTicksMax)
+                keptFrom = LogIndex.Min(keptFrom, LogIndex.Max(follower.Match, oldest));
+        }
+        return keptFrom;
     }
 
     // The lowest index that a peer has durably applied, or null if there are no peers.

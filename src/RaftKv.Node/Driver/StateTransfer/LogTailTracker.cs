@@ -20,6 +20,9 @@ internal sealed class LogTailTracker(LogIndex start, long bytesMax)
     /// </summary>
     public LogIndex FirstIndex => _totalBytes > bytesMax ? _start : LogIndex.Zero;
 
+    /// <summary>Raises N to at least the given size. The tail reaches that size as entries are added.</summary>
+    public void GrowTo(long bytes) => bytesMax = Math.Max(bytesMax, bytes);
+
     public void Add(ReadOnlySpan<Entry> entries)
     {
         foreach (Entry entry in entries)

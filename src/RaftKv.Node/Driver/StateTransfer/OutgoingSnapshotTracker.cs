@@ -16,8 +16,14 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
     // How long the log is retained after a transfer ends, because the receiver installs the snapshot before it asks for the log.
     private const int RetainAfterCloseTicks = 600;
 
+    // Even a tiny snapshot pauses its receiver for several flushes.
+    private const long SnapshotCostBytesMin = 256 * 1024;
+
     private readonly List<TrackedSnapshot> _transfers = [];
     private long _appliedBytes;
+
+    /// <summary>How many bytes of log cost as much as a snapshot, judging by the largest transfer. It is zero until a transfer has ended.</summary>
+    public long SnapshotCostBytes { get; private set; }
 
     public void OnApplying(long bytes) => _appliedBytes += bytes;
 
@@ -26,8 +32,10 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
     public void OnClosed(LogIndex through, long nowTick)
     {
         if (_transfers.Find(
-            sent => sent is { RetainUntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is { } closed)
-            closed.RetainUntilTick = nowTick + RetainAfterCloseTicks;
+            sent => sent is { RetainUntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is not { } closed)
+            return;
+        closed.RetainUntilTick = nowTick + RetainAfterCloseTicks;
+        SnapshotCostBytes = Math.Max(SnapshotCostBytes, Math.Max(closed.Snapshot.BytesSent, SnapshotCostBytesMin));
     }
 
     /// <summary>Stops keeping the log for completed transfers once every member, and so the receiver, has applied entries beyond them.</summary>

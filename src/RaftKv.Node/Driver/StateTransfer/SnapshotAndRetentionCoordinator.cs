@@ -10,7 +10,7 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, RaftStatus initialStatus)
 {
-    private readonly LogRetentionPolicy _retention = new(context.Options, initialStatus);
+    private readonly LogRetentionPolicy _retention = new(context.Options, initialStatus, () => context.Core.Status.Peers);
     private readonly SnapshotInstaller _installer = new(context);
     private readonly AppliedIndexAnnouncer _announcer = new(context.Transport, context.Options.Group);
 
