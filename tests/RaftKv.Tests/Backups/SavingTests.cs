@@ -260,7 +260,6 @@ public sealed class SavingTests
         Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await site.RestoreAsync(new RestoreOptions { Target = target })));
     }
 
-    [Long]
     [Fact]
     public async Task A_deleted_backup_folder_is_recreated_with_a_complete_backup()
     {
